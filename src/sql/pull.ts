@@ -16,7 +16,7 @@ import { builtIn } from "./functions/catalogue.ts";
 import { parseExpression, parseOrderings } from "./parser.ts";
 import { answer, answerBytesMax, type Answer, type Question } from "./pull/answer.ts";
 import { Child, tooSlow } from "./pull/child.ts";
-import { isLight } from "./pull/cost.ts";
+import { cellCharsMaxOf, isLight } from "./pull/cost.ts";
 import { Frame, jsonColumn } from "./pull/frame.ts";
 import { glanceRowsMax, Scanner, TooMuch } from "./pull/scan.ts";
 import type { Query } from "./syntax.ts";
@@ -230,7 +230,7 @@ export class Pulls {
 
 /**
  * For a live tail: whether a row, given as the cells of all columns, passes a WHERE. It runs on the caller's thread, so it
- * is short and has no functions or subqueries. Throws SqlError.
+ * is short and has no functions or subqueries. Throws SqlError, as the filter does at a cell that is too long for it.
  */
 export function rowFilter(
   table: Pick<ViewTable, "name" | "columns">,
@@ -261,8 +261,17 @@ export function rowFilter(
     slot,
     value: valueOfCell(table.columns[at]),
   }));
+  const charsMax = cellCharsMaxOf(condition);
   return (cells) => {
-    for (const { at, slot, value } of reads) frame.row[slot] = value(cells[at] ?? null);
+    for (const { at, slot, value } of reads) {
+      const cell = cells[at] ?? null;
+      if (typeof cell === "string" && cell.length > charsMax)
+        fail(
+          "limit_exceeded",
+          `This condition of a tail may read values of ${charsMax} characters, got ${cell.length}: a shorter one may read more`,
+        );
+      frame.row[slot] = value(cell);
+    }
     return passes(frame.row);
   };
 }

@@ -5,6 +5,7 @@ import { hexIfText, type Connection, type SqlValue } from "../journal/sqlite.ts"
 import type { ViewTable } from "./table.ts";
 
 export interface Changed {
+  readonly offset: number;
   readonly key: Uint8Array;
   /** null: deleted. */
   readonly json: string | null;
@@ -58,7 +59,8 @@ export function changesIn(
   const changes = [...rows.map((row) => db.decode(row)), ...gone]
     .filter(([offset]) => Number(offset) < next)
     .sort(([a], [b]) => Number(a) - Number(b))
-    .map(([, key, json = null, ...cells]) => ({
+    .map(([offset, key, json = null, ...cells]) => ({
+      offset: Number(offset),
       key: key as Uint8Array,
       json: json as string | null,
       cells,

@@ -26,7 +26,7 @@ interface ShardState {
   offset: number;
   /** No row has come since the last end of an epoch. */
   isWhole: boolean;
-  end: Pick<EpochEnd, "time" | "inputs"> | null;
+  end: { time: number; inputs: Record<string, { readonly offsets: readonly number[] }> } | null;
 }
 
 interface CopyState {
@@ -45,6 +45,8 @@ const appMax = { views: 100, indexes: 200, declaredColumns: 2 * columnsMax };
 /** Far above what an app writes. A record may have 16 MiB, and each byte of it can be an object. */
 const rowValuesMax = 50_000;
 const jsonMax = { chars: 4 * 1_048_576, brackets: 100_000 };
+/** Each transaction writes the ends of all shards. Enough for 256 shards over 10,000 partitions. */
+const endsCharsMax = 8 * 1_048_576;
 
 export class Copy {
   readonly topicId: string;
@@ -128,7 +130,8 @@ export class Copy {
       const state = this.#state.shards[shard];
       for (const record of records) {
         if (record.key[0] === tags.view) this.#applyRow(shard, record);
-        else if (record.key[0] === tags.end) [state.isWhole, state.end] = [true, endOf(record)];
+        else if (record.key[0] === tags.end)
+          [state.isWhole, state.end] = [true, endOf(record, this.#state.shards.length)];
         else if (record.key[0] === tags.views && shard === 0 && this.#redefines(record)) {
           this.#state.shards = this.#state.shards.map(atStart);
           return false;
@@ -246,10 +249,16 @@ export function readViewRecord({ key, value }: ChangelogRecord): {
 
 const atStart = (): ShardState => ({ offset: 0, isWhole: true, end: null });
 
-function endOf({ value }: ChangelogRecord): ShardState["end"] {
+function endOf({ value }: ChangelogRecord, shards: number): ShardState["end"] {
   if (value === null) return null;
   const { time, inputs } = parseBounded(textOf(value)) as EpochEnd;
-  return { time, inputs };
+  const positions = Object.entries(inputs).map(
+    ([topic, { offsets }]) => [topic, { offsets: offsets.map(Number) }] as const,
+  );
+  const end = { time, inputs: Object.fromEntries(positions) };
+  if (JSON.stringify(end).length * shards > endsCharsMax)
+    throw new RangeError("Cannot read the end of an epoch: its positions are too large");
+  return end;
 }
 
 /** Without the views and indexes beyond `appMax`. Throws for what no app writes. */

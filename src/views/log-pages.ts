@@ -60,10 +60,9 @@ export async function readPages(
   }
 }
 
-/** By partition, behind all that was committed before the call. */
-export async function endsOf(broker: Broker, topic: string): Promise<number[]> {
-  const bounds = granted(await broker.records.currentBounds(topic, [], "linearizable"));
-  return bounds.map(({ lastStableOffset }) => lastStableOffset);
+/** By partition, with all that was committed before the call. */
+export async function boundsOf(broker: Broker, topic: string) {
+  return granted(await broker.records.currentBounds(topic, [], "linearizable"));
 }
 
 /** Also one that another node has made a moment ago. */

@@ -4,6 +4,7 @@
 import { Fault } from "../errors.ts";
 import { SqlError } from "../sql/errors.ts";
 import { rowFilter, type Pulls } from "../sql/pull.ts";
+import type { World } from "../world.ts";
 import { usualRowsMax, type ViewTable } from "./table.ts";
 import { ResultTail, RowTail, type Filter, type Tail } from "./tail.ts";
 
@@ -21,7 +22,11 @@ export function rowsOf(pulls: Pulls, view: ViewTable, asked: Asked): Promise<str
 }
 
 /** Checks the choice against the view's columns so far. */
-export async function tailOf(pulls: Pulls, view: ViewTable, choice: TailChoice): Promise<Tail> {
+export async function tailOf(
+  { pulls, world }: { readonly pulls: Pulls; readonly world: World },
+  view: ViewTable,
+  choice: TailChoice,
+): Promise<Tail> {
   const { where, order, limit, cursor, principal } = choice;
   if (order !== undefined || limit !== undefined) {
     await rowsOf(pulls, view, { where, order, principal, limit: 0 });
@@ -32,20 +37,25 @@ export async function tailOf(pulls: Pulls, view: ViewTable, choice: TailChoice):
   const filter = where === undefined ? null : filterOf(where);
   // An app's view has no columns before its first row.
   if (view.columns.length > 0) filter?.(view);
-  return new RowTail({ filter, cursor });
+  return new RowTail({ filter, cursor, world });
 }
 
 function filterOf(where: string): Filter {
   let made: { readonly shape: string; readonly passes: ReturnType<Filter> } | undefined;
   return (view) => {
     const shape = `${view.table} ${view.columns.length}`;
-    try {
-      if (made?.shape !== shape) made = { shape, passes: rowFilter(view, where) };
-      return made.passes;
-    } catch (thrown) {
-      return refused(thrown);
-    }
+    if (made?.shape !== shape) made = { shape, passes: orRefused(() => rowFilter(view, where)) };
+    const { passes } = made;
+    return (cells) => orRefused(() => passes(cells));
   };
+}
+
+function orRefused<T>(work: () => T): T {
+  try {
+    return work();
+  } catch (thrown) {
+    return refused(thrown);
+  }
 }
 
 function refused(thrown: unknown): never {

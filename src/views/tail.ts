@@ -7,7 +7,8 @@
 import { Buffer } from "node:buffer";
 import { hash } from "node:crypto";
 import type { SqlValue } from "../journal/sqlite.ts";
-import { changesIn, hasChanged, type Changed } from "./changes.ts";
+import type { World } from "../world.ts";
+import { changesIn, hasChanged } from "./changes.ts";
 import { goneOffsets } from "./copy.ts";
 import type { AsOf, ViewTable } from "./table.ts";
 import type { HeldView } from "./views.ts";
@@ -35,11 +36,14 @@ export type Filter = (view: ViewTable) => (cells: readonly SqlValue[]) => boolea
 
 /** What an id takes in a set, beside its characters. */
 const idBytes = 64;
+/** An event is made in one turn, and ends once it is past one of these. A short LIKE can take a second for a megabyte. */
+const eventMax = { changes: 1_000, chars: 1_048_576, filterMs: 25 };
 
 /** Every row that the filter lets through, in no order. */
 export class RowTail implements Tail {
   hasMore = false;
   readonly #filter: Filter | null;
+  readonly #world: World;
   #given: string | undefined;
   #build = "";
   #offsets: number[] = [];
@@ -49,7 +53,16 @@ export class RowTail implements Tail {
   #shown: Set<string> | null = null;
   #shownBytes = 0;
 
-  constructor({ filter, cursor }: { filter: Filter | null; cursor: string | undefined }) {
+  constructor({
+    filter,
+    cursor,
+    world,
+  }: {
+    filter: Filter | null;
+    cursor?: string | undefined;
+    world: World;
+  }) {
+    this.#world = world;
     this.#filter = filter;
     this.#given = cursor;
   }
@@ -62,19 +75,7 @@ export class RowTail implements Tail {
       (end, at) => Math.max(this.#offsets[at], this.#goneFrom[at]) < end - goneOffsets,
     );
     if (view.build !== this.#build || hasMissed) this.#begin(view);
-    const changes: Changed[] = [];
-    for (const [shard, end] of ends.entries()) {
-      if (this.#offsets[shard] >= end || changes.length >= 1_000) continue;
-      const piece = changesIn(view.db, view, {
-        shard,
-        from: this.#offsets[shard],
-        goneFrom: this.#goneFrom[shard],
-        end,
-      });
-      changes.push(...piece.changes);
-      this.#offsets[shard] = piece.next;
-    }
-    const rows = this.#rowsOf(changes, view);
+    const rows = this.#readOn(view);
     if (this.#shownBytes > keptBytesMax) this.#shown = null;
     const [kind, hadMore] = [this.#isNew ? "rows" : "changes", this.hasMore] as const;
     this.hasMore = ends.some((end, at) => this.#offsets[at] < end);
@@ -114,16 +115,30 @@ export class RowTail implements Tail {
     this.#shownBytes = 0;
   }
 
-  #rowsOf(changes: readonly Changed[], view: HeldView): TailEvent["rows"] {
-    const matches = changes.length === 0 ? undefined : this.#filter?.(view);
+  /** Moves the offsets over one event's changes: one at least, if there is any. */
+  #readOn(view: HeldView): TailEvent["rows"] {
     const rows = [];
-    for (const { key, json, cells } of changes) {
-      const id = Buffer.from(key).toString("base64url");
-      const isShown = json !== null && matches?.(cells) !== false;
-      const wasShown = this.#shown?.delete(id);
-      if (isShown) this.#shown?.add(id);
-      this.#shownBytes += (Number(isShown) - Number(wasShown === true)) * (idBytes + id.length);
-      if (isShown || wasShown !== false) rows.push({ id, json: isShown ? json : null });
+    const room = { ...eventMax };
+    for (const [shard, end] of view.follower.copy.offsets.entries()) {
+      const [from, goneFrom] = [this.#offsets[shard], this.#goneFrom[shard]];
+      if (from >= end || room.changes <= 0 || room.chars <= 0) continue;
+      const { changes, next } = changesIn(view.db, view, { shard, from, goneFrom, end });
+      const matches = changes.length === 0 ? undefined : this.#filter?.(view);
+      for (const { offset, key, json, cells } of changes) {
+        this.#offsets[shard] = offset;
+        if (room.filterMs <= 0) return rows;
+        const began = this.#world.monotonic();
+        const isShown = json !== null && matches?.(cells) !== false;
+        if (matches !== undefined) room.filterMs -= this.#world.monotonic() - began;
+        room.changes -= 1;
+        room.chars -= key.length + (json?.length ?? 0);
+        const id = Buffer.from(key).toString("base64url");
+        const wasShown = this.#shown?.delete(id);
+        if (isShown) this.#shown?.add(id);
+        this.#shownBytes += (Number(isShown) - Number(wasShown === true)) * (idBytes + id.length);
+        if (isShown || wasShown !== false) rows.push({ id, json: isShown ? json : null });
+      }
+      this.#offsets[shard] = next;
     }
     return rows;
   }

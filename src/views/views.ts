@@ -18,7 +18,7 @@ import { pause, type Timer, type World } from "../world.ts";
 import { Pulls, type PullsOptions } from "../sql/pull.ts";
 import { Copy } from "./copy.ts";
 import { Follower } from "./follower.ts";
-import { endsOf, readPages, topicNamed } from "./log-pages.ts";
+import { boundsOf, readPages, topicNamed } from "./log-pages.ts";
 import { rowsOf, tailOf, type TailChoice } from "./queries.ts";
 import { topicOfView, type ViewTable } from "./table.ts";
 
@@ -107,7 +107,9 @@ export class Views {
 
   /** For follow(). Throws as read() does, and Fault `invalid_request`. */
   tail(name: string, choice: TailChoice): Promise<Tail> {
-    return this.read([name], ([view]) => tailOf(this.pulls, view, choice));
+    return this.read([name], ([view]) =>
+      tailOf({ pulls: this.pulls, world: this.#parts.world }, view, choice),
+    );
   }
 
   /** The tail's events as they are taken, until the signal aborts; null between them, and every few seconds. Each
@@ -152,9 +154,9 @@ export class Views {
     const { broker } = this.#parts;
     const topic = topicOfView(name);
     if ((await topicNamed(broker, topic)) === null) return null;
-    const [end] = await endsOf(broker, topic);
+    const [{ logStartOffset, lastStableOffset }] = await boundsOf(broker, topic);
     const [{ records }] = await readPages(broker, topic, {
-      offsets: [Math.max(0, end - 1)],
+      offsets: [Math.max(logStartOffset, lastStableOffset - 1)],
       waitMs: 0,
     });
     return appIn(records.at(-1)?.value ?? null);
@@ -203,7 +205,7 @@ export class Views {
     const changelog = app === null ? null : await topicNamed(broker, namesOf(app).changelog);
     if (changelog === null) throw notFound(name);
     const { name: topic, topicId, partitions: shards } = changelog;
-    const ends = await endsOf(broker, topic);
+    const ends = (await boundsOf(broker, topic)).map((one) => one.lastStableOffset);
     const closing = this.#closing.signal;
     if (closing.aborted) throw stoppingFault();
     if (!this.#followers.has(topicId)) {

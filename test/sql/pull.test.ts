@@ -234,6 +234,9 @@ describe("a view's rows", () => {
       false,
     ]);
     expect(() => rowFilter(orders, "LEN(customer) > 1")).toThrow(SqlError);
+    const long = [1n, 0n, "a".repeat(1_000_000), 900n, null];
+    expect(rowFilter(orders, "customer LIKE '%aaaaaaaa%'")(long)).toBe(true);
+    expect(() => rowFilter(orders, `customer LIKE '%${"_".repeat(90)}%'`)(long)).toThrow("shorter");
   });
 });
 

@@ -21,6 +21,10 @@ export function isLight(tree: Query | Expression, columns: readonly ViewColumn[]
   return cost <= costMax && cost + ("select" in tree ? outputsCost(tree) : 0) <= costMax;
 }
 
+/** Of a cell that a light condition may read. Each part may work through all of it, at up to 3 ns a character. */
+export const cellCharsMaxOf = (condition: Expression): number =>
+  Math.floor(100_000_000 / costOf(condition));
+
 const typeChars = new WeakMap<object, number>();
 
 /** Of the ARRAYs, MAPs and STRUCTs among these, as JSON: some 40 a field. Any writer of a changelog may have declared them. */

@@ -6,6 +6,9 @@ import { viewRecord } from "../../../src/streams/runtime/view-row.ts";
 import { Copy, readViewRecord } from "../../../src/views/copy.ts";
 import { membersOf } from "../../../src/views/row-members.ts";
 import { columnsMax, ViewRows } from "../../../src/views/rows.ts";
+import { RowTail } from "../../../src/views/tail.ts";
+import type { HeldView } from "../../../src/views/views.ts";
+import { VirtualWorld } from "../../world/virtual-world.ts";
 
 test("a row's members are those that JSON.parse() finds", () => {
   const key = fc.string({ unit: fc.constantFrom(...'"\\{}[],: 7é\n'.split("")) });
@@ -73,4 +76,41 @@ test("members with numbers for names do not take the key's column", () => {
   db.close();
   expect(columns.filter(({ key }) => key)).toMatchObject([{ name: "key" }]);
   expect(JSON.parse(row!.json)).toEqual({ key: "a", ...value });
+});
+
+test.each([
+  ["large rows", { chars: 200_000, rowMs: 0 }, [6, 3]],
+  ["a slow condition", { chars: 1, rowMs: 20 }, [2, 2, 2, 2, 1]],
+])("a tail of several shards takes several turns for %s", (_name, { chars, rowMs }, counts) => {
+  const db = openSqlite(":memory:", "rw");
+  const table = ViewRows.create(db, "v", { name: "v", indexes: [], columns: [] });
+  const row = { json: "1".repeat(chars) };
+  for (let at = 0; at < 9; at++)
+    table.apply({ key: Uint8Array.of(at), row, shard: at % 3, offset: at });
+  const view = { ...table.shape, db, build: "1", follower: { copy: { offsets: [9, 9, 9] } } };
+  const world = new VirtualWorld();
+  const tail = new RowTail({ world, filter: () => () => (world.advance(rowMs), true) });
+  const events = [];
+  do events.push(tail.next(view as unknown as HeldView, 0)!.rows.map(({ id }) => id));
+  while (tail.hasMore);
+  db.close();
+  expect(events.map(({ length }) => length)).toEqual([...counts]);
+  expect(new Set(events.flat()).size).toBe(9);
+});
+
+test("the ends of all shards are bounded together", () => {
+  const db = openSqlite(":memory:", "rw");
+  Copy.prepare(db);
+  const copy = new Copy(db, "a");
+  copy.begin({ shards: 256, now: 0 });
+  const end = (length: number) => {
+    const offsets = Array.from({ length }, (_, at) => (at % 256 === 0 ? 1e12 : -1));
+    const value = Buffer.from(
+      JSON.stringify({ time: 1, inputs: { t: { offsets, times: offsets } } }),
+    );
+    return copy.apply(0, [{ key: Buffer.from("e"), value, offset: 0 }], 1);
+  };
+  expect(end(10_000)).toBe(true);
+  expect(() => end(20_000)).toThrow("too large");
+  db.close();
 });

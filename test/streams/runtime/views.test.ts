@@ -50,6 +50,9 @@ test("a view is listed and read, by a condition and in an order, from before its
   await rig.broker.createTopic("products");
   const task = rig.run({ graph: shop().graph });
   await dealtWith(task, 0);
+  // No view, and its records have expired.
+  await rig.broker.send("view.events", [{ value: "old" }]);
+  await rig.client.admin.deleteRecords("view.events", { partition: 0, before: 1 });
   expect(await get(url, "")).toEqual({ items: [{ name: "products", app: "bank" }], next: null });
   expect(await get(url, "/products?order=price")).toMatchObject({ rows: [], more: false });
 
