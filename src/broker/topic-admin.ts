@@ -12,6 +12,7 @@ import { submitMsMax } from "../cluster/controller-route.ts";
 import { chosenFactor, defaultFactorMax, hasMajority, idsOf, Layout } from "../cluster/layout.ts";
 import { rulesFault, rulesRefusal } from "../cluster/placement-faults.ts";
 import { place } from "../cluster/placement.ts";
+import { ProposedLoads } from "../cluster/proposed-loads.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import { collisionKey, isInternalTopic, topicNameFault } from "../cluster/topic-names.ts";
 import {
@@ -80,6 +81,7 @@ export class TopicAdmin {
   readonly #creating = new Map<string, Promise<TopicView | Refusal>>();
   /** Internal topics that are being made, by name. */
   readonly #making = new Map<string, Promise<Topic | Refusal>>();
+  readonly #proposed = new ProposedLoads();
 
   constructor(parts: TopicAdminParts) {
     this.#parts = parts;
@@ -272,7 +274,9 @@ export class TopicAdmin {
   #command(command: Command) {
     const { controller, logs } = this.#parts;
     const submit = () => this.#unlessFull(controller.submit(command));
-    return logs.regions.withController(submit, "unknown");
+    const applied = logs.regions.withController(submit, "unknown");
+    if ("assignments" in command) this.#proposed.hold(command.assignments, applied);
+    return applied;
   }
 
   /** Where not a byte is left, votes, commands and drops wait for room without end (journal/writer.ts). The work goes on. */
@@ -511,7 +515,8 @@ export class TopicAdmin {
     const { state } = controller;
     const down = [...state.nodes.keys()].filter((id) => !reachable(id) || host.isUnfit(id));
     const wish = { partitions, factor: factor ?? defaultFactorMax, configs, avoid: new Set(down) };
-    return place(state, { ...wish, lost, tripMs: (from, to) => host.tripBetween(from, to) });
+    const tripMs = (from: number, to: number) => host.tripBetween(from, to);
+    return place(state, { ...wish, lost, tripMs, proposed: this.#proposed });
   }
 }
 

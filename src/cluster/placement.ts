@@ -23,6 +23,7 @@ import {
 } from "./layout.ts";
 import { isEvacuated, sameNumbers } from "./node-registry.ts";
 import { allows, rulesOf } from "./placement-rules.ts";
+import type { ProposedLoads } from "./proposed-loads.ts";
 import type { ReadDemand } from "./read-demand.ts";
 import { machineOf, regionOf } from "./regions.ts";
 import type { ConfigValues } from "./topic-settings.ts";
@@ -44,6 +45,7 @@ export interface PlacementView {
   readonly full?: ReadonlySet<number> | undefined;
   /** For placement.readers=auto. Left out: the readers stay as they are. */
   readonly demand?: Pick<ReadDemand, "regionsOf"> | undefined;
+  readonly proposed?: ProposedLoads | undefined;
 }
 
 /** The nodes as the controller's leader sees them (planner.ts). */
@@ -57,7 +59,7 @@ export function lostNodes(state: ClusterState, view: PlacementView): ReadonlySet
   return new Set([...state.removedNodes.keys(), ...idsOf(unable.filter(isEvacuated))]);
 }
 
-export interface PlacementWish extends Pick<PlacementView, "tripMs"> {
+export interface PlacementWish extends Pick<PlacementView, "tripMs" | "proposed"> {
   /** How many partitions to place, >= 0. */
   readonly partitions: number;
   /** Replicas each, >= 1; fewer when there are not so many machines. */
@@ -76,7 +78,11 @@ export interface PlacementWish extends Pick<PlacementView, "tripMs"> {
 export function place(state: ClusterState, wish: PlacementWish): readonly Assignment[] {
   const layout = Layout.of(state, wish.configs ?? {});
   assert(layout.machines > 0, "A cluster without nodes has no place for partitions");
-  const plan = new Plan(state, { silent: wish.avoid, tripMs: wish.tripMs });
+  const plan = new Plan(state, {
+    silent: wish.avoid,
+    tripMs: wish.tripMs,
+    proposed: wish.proposed,
+  });
   return Array.from({ length: wish.partitions }, () =>
     plan
       .add(layout, layout.factor(wish.factor), wish.lost ?? nobody)
@@ -460,7 +466,8 @@ class Plan {
   }
 
   #load(nodeId: number): NodeLoad {
-    return this.#loads.get(nodeId) ?? this.#state.load(nodeId);
+    const committed = this.#state.load(nodeId);
+    return this.#loads.get(nodeId) ?? this.#view.proposed?.addedTo(committed, nodeId) ?? committed;
   }
 
   #count(nodes: readonly number[], sign: 1 | -1): void {
