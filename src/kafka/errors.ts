@@ -22,6 +22,7 @@ export const errorCodes = {
   operationNotAttempted: 55,
   fetchSessionIdNotFound: 70,
   invalidFetchSessionEpoch: 71,
+  preferredLeaderNotAvailable: 80,
   eligibleLeadersNotAvailable: 83,
   electionNotNeeded: 84,
   unsupportedCompressionType: 76,

@@ -14,12 +14,12 @@ const answer = (errorCode: number) => ({
   replicaElectionResults: [{ partitionResult: [{ errorCode }] }],
 });
 
-async function atFourthNode() {
+async function atFourthNode(replicas = [1, 2]) {
   const cluster = await BrokerCluster.of(4);
   const { world } = cluster;
   const broker = cluster.broker(4);
   const { topicId } = must(
-    await cluster.until(broker.topics.create({ name: "t", replicas: [[1, 2]] })),
+    await cluster.until(broker.topics.create({ name: "t", replicas: [replicas] })),
   );
   must(await cluster.until(broker.cluster.transferLeadership(place, 1)));
   await world.run(1_000);
@@ -61,6 +61,13 @@ test("an unclean election of an offline partition fails", async () => {
   cluster.node(1).crash();
   await cluster.world.run(10_000);
   expect(await elect(1)).toMatchObject(answer(83));
+}, 30_000);
+
+test("an election fails at once where the preferred replica is down", async () => {
+  const { cluster, elect } = await atFourthNode([1, 2, 3]);
+  cluster.node(1).crash();
+  await cluster.world.run(10_000);
+  expect(await elect()).toMatchObject(answer(80));
 }, 30_000);
 
 test("an election does not undo a change of the replicas' order that is made meanwhile", async () => {

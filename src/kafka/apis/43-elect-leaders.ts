@@ -81,6 +81,11 @@ async function elect(
   const [first] = known.replicas;
   if (known.leader === first)
     return { errorCode: errorCodes.electionNotNeeded, errorMessage: "The preferred replica leads" };
+  // A transfer would try for ten seconds.
+  if (!services.broker.cluster.reaches(first)) {
+    const errorMessage = `Node ${first} does not answer`;
+    return { errorCode: errorCodes.preferredLeaderNotAvailable, errorMessage };
+  }
   const moved = await services.broker.cluster.transferLeadership(
     { topic, partition: known.partition },
     first,
