@@ -49,6 +49,11 @@ export interface ReassignmentParts {
   readonly reaches: (nodeId: number) => boolean;
 }
 
+interface Place {
+  readonly topic: Topic;
+  readonly partition: number;
+}
+
 export class Reassignments {
   readonly #parts: ReassignmentParts;
 
@@ -58,13 +63,20 @@ export class Reassignments {
 
   /** By topic name and partition, as far as this node knows the metadata. */
   async underWay(): Promise<readonly MovingPartition[]> {
-    const { topics, logs } = this.#parts;
-    const places = topics
+    const places = this.#parts.topics
       .all()
-      .flatMap((topic) => movesOf(topic).map((partition) => ({ topic, partition })));
+      .flatMap((topic) =>
+        Array.from(topic.state.moves.keys(), (partition) => ({ topic, partition })),
+      );
+    return await this.#movingAmong(places);
+  }
+
+  /** Waits seconds if one of them has no leader. */
+  async #movingAmong(all: readonly Place[]): Promise<readonly MovingPartition[]> {
+    const places = all.filter((one) => one.topic.state.moves.get(one.partition)?.settled === false);
     if (places.length === 0) return [];
-    const logIdOf = ({ topic, partition }: (typeof places)[number]) => topic.logId(partition);
-    const reports = await reportsAwake(logs, places.map(logIdOf));
+    const logIdOf = ({ topic, partition }: Place) => topic.logId(partition);
+    const reports = await reportsAwake(this.#parts.logs, places.map(logIdOf));
     return places.map((place) => moving(place, reports.get(logIdOf(place))));
   }
 
@@ -74,7 +86,11 @@ export class Reassignments {
     // Old metadata would say that the replicas lie as wanted already.
     const caughtUp = await sessions.catchUp();
     if (!caughtUp.ok) return wanted.map(() => caughtUp);
-    const moves = wanted.some(({ nodes }) => nodes === null) ? await this.underWay() : [];
+    const cancelled = wanted.flatMap(({ topic: name, partition, nodes }) => {
+      const topic = topics.byName(name);
+      return nodes === null && topic !== null ? { topic, partition } : [];
+    });
+    const moves = cancelled.length > 0 ? await this.#movingAmong(cancelled) : [];
     const outcomes = new Map<WantedReplicas, Done>();
     const changes = new Map<
       Topic,
@@ -87,12 +103,15 @@ export class Reassignments {
       else if (changes.has(topic)) changes.get(topic)!.push({ of, change });
       else changes.set(topic, [{ of, change }]);
     }
-    for (const [topic, some] of changes) {
-      const { topicId } = topic.state;
-      const command = { kind: "assignReplicas", topicId, changes: some.map((one) => one.change) };
-      const applied = await controller.submit(command as Parameters<Controller["submit"]>[0]);
+    const submits = Array.from(changes, async ([{ state }, some]) => {
+      const applied = await controller.submit({
+        kind: "assignReplicas",
+        topicId: state.topicId,
+        changes: some.map((one) => one.change),
+      });
       for (const { of } of some) outcomes.set(of, applied.ok ? done : applied);
-    }
+    });
+    await Promise.all(submits);
     return wanted.map((of) => outcomes.get(of) ?? done);
   }
 
@@ -146,15 +165,8 @@ function invalid({ name }: Topic, partition: number, fault: string): Refusal {
   return refuse("invalid_replica_assignment", detail);
 }
 
-function movesOf(topic: Topic): readonly number[] {
-  return [...topic.state.moves].flatMap(([partition, { settled }]) => (settled ? [] : partition));
-}
-
 /** Without a leader's word: what the metadata knows. */
-function moving(
-  { topic, partition }: { readonly topic: Topic; readonly partition: number },
-  report: PartitionReport | undefined,
-): MovingPartition {
+function moving({ topic, partition }: Place, report: PartitionReport | undefined): MovingPartition {
   const assigned = topic.state.assignments[partition];
   const leaving = topic.state.moves.get(partition)?.removing ?? [];
   const voters = report?.members.filter(({ voter }) => voter) ?? [...assigned, ...leaving];

@@ -271,3 +271,46 @@ test("after a restart of all nodes, a client that names a topic comes to hear ep
   // The third has no replica here; clients ask the nodes in turn.
   expect(await hasEpochAfter([{ name: "t" }])).toEqual([true, true, false, true]);
 }, 30_000);
+
+/** `count` topics of one partition, in one request. */
+function createMany(services: Services, count: number, brokerIds?: readonly number[]) {
+  const topics = Array.from({ length: count }, (_, at) => ({
+    name: `many-${at}`,
+    numPartitions: -1,
+    replicationFactor: brokerIds === undefined ? 2 : -1,
+    assignments: brokerIds === undefined ? [] : [{ partitionIndex: 0, brokerIds }],
+    configs: [],
+  }));
+  const made = ask(services, { name: "CreateTopics", version: 7, request: { topics } });
+  return made.then(() => topics.map(({ name }) => name));
+}
+
+test("topics that are created together are spread over the nodes", async () => {
+  const { cluster, services } = await atFirstNode({ gateway });
+  await cluster.until(createMany(services, 5));
+  const loads = [1, 2, 3].map((nodeId) => cluster.node(1).broker.controller.state.load(nodeId));
+  expect(loads).toEqual(loads.map(() => ({ replicas: 6, leads: 3 })));
+}, 30_000);
+
+test("moves of many topics wait for no other partition, and once for the controller", async () => {
+  const { cluster, world, services } = await atFirstNode({ gateway });
+  const many = await cluster.until(createMany(services, 3, [1, 2]));
+  const move = async (names: string[], nodes: number[] | null, errorCode = 0) => {
+    const partitions = [{ partitionIndex: 0, replicas: nodes }];
+    const request = { topics: names.map((name) => ({ name, partitions })) };
+    const began = world.monotonic();
+    const moving = ask(services, { name: "AlterPartitionReassignments", version: 1, request });
+    expect(await cluster.until(moving)).toMatchObject({
+      responses: names.map((name) => ({ name, partitions: [{ errorCode }] })),
+    });
+    return world.monotonic() - began;
+  };
+  cluster.node(3).diskMs.append = 60_000;
+  await move(many, [1, 3]);
+  cluster.node(3).crash();
+  await move(["t"], [1, 2]);
+  await world.run(10_000);
+  expect(await move(many, null)).toBeLessThan(1_000);
+  cluster.node(2).crash();
+  expect(await move(many, [2, 1], 7)).toBeLessThan(4_000);
+}, 30_000);

@@ -1,6 +1,7 @@
 // Moves replicas to other nodes, or calls a move off.
 
 import { theCluster } from "../../authorize.ts";
+import type { WantedReplicas } from "../../broker/reassignments.ts";
 import { errorCodes, errorFields } from "../errors.ts";
 import { api } from "../api.ts";
 import { portions, shortList } from "../request-lists.ts";
@@ -44,31 +45,34 @@ export const alterPartitionReassignments = api({
     if (!call.may("alter", theCluster))
       return { ...told, errorCode: errorCodes.clusterAuthorizationFailed };
     const before = new Map<string, readonly ShownLeadership[]>();
-    const responses = [];
-    for (const { name: topic, partitions } of topics) {
-      const wanted = await call.budget.map(
-        partitions,
-        ({ partitionIndex: partition, replicas: nodes }) => ({ topic, partition, nodes }),
-      );
+    const isResized = ({ topic, partition, nodes }: WantedReplicas): boolean => {
+      if (allowReplicationFactorChange || nodes === null) return false;
       const known = before.get(topic) ?? services.realLeaders(topic);
       before.set(topic, known);
-      const isResized = ({ partition, nodes }: (typeof wanted)[number]): boolean =>
-        !allowReplicationFactorChange &&
-        nodes !== null &&
-        nodes.length !== (known[partition]?.replicas ?? nodes).length;
-      const outcomes = [];
-      for (const some of portions(wanted, stepsPerTurn / stepsPerCall)) {
-        await call.budget.spend(some.length * stepsPerCall);
-        const moved = await services.broker.cluster.reassign(some.filter((one) => !isResized(one)));
-        let next = 0;
-        for (const one of some)
-          outcomes.push({
-            partitionIndex: one.partition,
-            ...(isResized(one) ? resized : errorFields(moved[next++])),
-          });
-      }
-      responses.push({ name: topic, partitions: outcomes });
+      return nodes.length !== (known[partition]?.replicas ?? nodes).length;
+    };
+    const wanted = await call.budget.each(topics, async ({ name: topic, partitions }) =>
+      call.budget.map(partitions, (one) => ({
+        topic,
+        partition: one.partitionIndex,
+        nodes: one.replicas,
+      })),
+    );
+    const outcomes = new Map<WantedReplicas, ReturnType<typeof errorFields>>();
+    // Across topics: each portion may wait seconds for the controller or for a leader.
+    for (const some of portions(wanted.flat(), stepsPerTurn / stepsPerCall)) {
+      await call.budget.spend(some.length * stepsPerCall);
+      const fit = some.filter((one) => !isResized(one));
+      const moved = await services.broker.cluster.reassign(fit);
+      for (const [at, one] of fit.entries()) outcomes.set(one, errorFields(moved[at]));
     }
+    const responses = await call.budget.each([...topics.keys()], async (at) => ({
+      name: topics[at].name,
+      partitions: await call.budget.map(wanted[at], (one) => ({
+        partitionIndex: one.partition,
+        ...(outcomes.get(one) ?? resized),
+      })),
+    }));
     return { ...told, errorCode: 0, responses };
   },
 });
