@@ -48,8 +48,8 @@ async function once(
   const folder = join(cache, name);
   if (!isComplete(folder) && Bun.which(tool) === null) return { why: `${tool} is not installed` };
   mkdirSync(folder, { recursive: true });
-  // Another test may have made it for its owner alone, and under root the servers run as nobody.
-  chmodSync(dirname(cache), 0o755);
+  // Another test may have made them for their owner alone, and under root the servers run as nobody.
+  for (const above of [dirname(cache), cache]) chmodSync(above, 0o755);
   try {
     const programs = await bring(folder);
     writeFileSync(join(folder, "installed"), "");
