@@ -1,7 +1,6 @@
 // Schemas for values that came without one, where a target needs types: a table, a Parquet file, the registry.
 
-import { isWholeFloat } from "./converters/whole-floats.ts";
-import { isStruct, optional, timestampSchema, type Schema, type Struct } from "./data.ts";
+import { isStruct, optional, timestampSchema, type Schema } from "./data.ts";
 
 const [boolean, string, bytes, int64, float64] = (
   ["boolean", "string", "bytes", "int64", "float64"] as const
@@ -27,7 +26,7 @@ export function schemaOfRows(rows: readonly unknown[]): Schema {
   const found = new Map<string, Schema>();
   for (const row of rows)
     for (const [name, value] of Object.entries(isStruct(row) ? row : {})) {
-      const schema = isWholeFloat(row as Struct, name) ? float64 : schemaOfValue(value);
+      const schema = schemaOfValue(value);
       if (schema !== undefined) found.set(name, wider(found.get(name) ?? schema, schema));
     }
   const fields = Array.from(found, ([name, schema]) => ({ name, schema: optional(schema) }));

@@ -5,7 +5,6 @@ import { isJsonObject } from "../../registry/exact-json.ts";
 import { oncePerSchema, type Schema, type SchemaType } from "../data.ts";
 import { parseJson, readerOf, textReadersOf } from "./json-reader.ts";
 import { anyJson, writersOf, type Writer } from "./json-writer.ts";
-import { noteFloats } from "./whole-floats.ts";
 import { textOf, type Converter, type Typed } from "./wire.ts";
 
 export interface JsonOptions {
@@ -42,10 +41,7 @@ export function jsonConverter(options: JsonOptions): Converter {
     decode(topic, wire) {
       if (wire === null) return { value: null };
       const text = textOf(wire);
-      if (options.schemas) return readEnvelope(topic, text);
-      const value = parseJson(text);
-      if (!options.isKey) noteFloats(value, text);
-      return { value };
+      return options.schemas ? readEnvelope(topic, text) : { value: parseJson(text) };
     },
   };
 }

@@ -3,7 +3,6 @@
 import { setMember } from "../../bytes/numeric-names.ts";
 import { list } from "../config.ts";
 import { shortestFloat, valueText } from "../converters/value-text.ts";
-import { forgetFloat } from "../converters/whole-floats.ts";
 import type { Typed } from "../converters/wire.ts";
 import { DataError, int64, kindOf, logical, memberOf, type Schema } from "../data.ts";
 import { defaultsSetting, defineSided, membersOf, schemaChange } from "./transform.ts";
@@ -52,7 +51,6 @@ export const cast = defineSided({ spec, ...defaultsSetting }, (settings) => {
       const schema = part.schema?.fields!.find((field) => field.name === name)?.schema;
       if (part.schema === undefined || schema !== undefined)
         setMember(value, name, valueAs({ schema, value: memberOf(value, name) }, target));
-      if (target.startsWith("int")) forgetFloat(value, name);
     }
     return { schema: castSchema(part.schema), value };
   };

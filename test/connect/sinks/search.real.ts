@@ -8,7 +8,6 @@ import {
 } from "../../../src/connect/change-event.ts";
 import type { RawConfig } from "../../../src/connect/config.ts";
 import { searchSink } from "../../../src/connect/connectors/search/search.ts";
-import { converterOf } from "../../../src/connect/converters/converter.ts";
 import { structSchema } from "../../../src/connect/data.ts";
 import { writeSink } from "../../../src/connect/harness.ts";
 import type { SinkPartition } from "../../../src/connect/plugin.ts";
@@ -221,15 +220,4 @@ test("days and microseconds in fields of dates leave a warning", async () => {
   await using sink = await watched("days");
   await sink.write(placed({ topic: "days" }, [typedRow]));
   expect(sink.warnings["dates"]).toContain("of day, changed for ms");
-});
-
-test("10.0 makes a field of floats, and still fits one of integers", async () => {
-  const converter = await converterOf("value", {});
-  for (const text of ['{"old":1}', '{"old":10.0,"price":10.0}'])
-    await writeSink(searchSink, connection, [
-      { topic: "floats", ...(await converter.decode("", text)) },
-    ]);
-  expect(await server.ask<object>("GET /floats/_mapping")).toMatchObject({
-    floats: { mappings: { properties: { old: { type: "long" }, price: { type: "float" } } } },
-  });
 });

@@ -3,8 +3,7 @@
 // Promise: with write.method=insert, each document is its key's last record, whatever is repeated or comes late
 // (generations.ts).
 
-import { asDataError, readableJson } from "../../converters/readable.ts";
-import { jsonWithFloats } from "../../converters/whole-floats.ts";
+import { readableJson } from "../../converters/readable.ts";
 import { DataError, isStruct, kindOf, type Schema, type SinkRecord } from "../../data.ts";
 import { defineSink, RetriableError, type SinkWriter } from "../../plugin.ts";
 import { isOk, isPassing, unsupported } from "../../remote.ts";
@@ -123,10 +122,9 @@ class SearchWriter implements SinkWriter {
       throw new DataError(
         `A document must be an object, got ${kindOf(value)}: see to value.converter, or use HoistField`,
       );
-    const sent = isKeyed ? withoutUnavailable(record, config["write.method"]) : record;
-    const document = sent.valueSchema
-      ? readableJson(sent)
-      : asDataError(() => jsonWithFloats(sent.value));
+    const document = readableJson(
+      isKeyed ? withoutUnavailable(record, config["write.method"]) : record,
+    );
     const lines = isMerged
       ? `{"update":{${place},"retry_on_conflict":5}}\n{"doc":${document},"doc_as_upsert":true}\n`
       : `{"index":{${place}${version}}}\n${document}\n`;
