@@ -195,8 +195,11 @@ test("a blocked index and a hanging cluster are waited for, and a dead server is
 async function watched(topic: string) {
   const warnings: Record<string, string | null> = {};
   const sink = await openSink(searchSink, connection, {
-    partitions: [0, 1].map((partition) => partitionOf(topic, { partition, partitionCount: 2 })),
+    partitions: [0, 1].map((partition) =>
+      partitionOf(topic, { partition, partitionCount: 2, end: 2 }),
+    ),
     warn: (name, message) => void (warnings[name] = message),
+    log: (_level, message) => void (warnings["log"] = message),
   });
   return Object.assign(sink, { warnings });
 }
@@ -206,10 +209,19 @@ test("a record that loses to another partition leaves a warning, and a replay no
   await using sink = await watched(topic);
   const log = placed({ topic, offset: 9 }, [set("a", 1), set("b", 1), set("a", 2), set("b", null)]);
   for (const batch of [log, log.slice(0, 2), log.slice(2)]) await sink.write(batch);
-  expect(sink.warnings["versions"]).toBeFalsy();
+  expect(Object.values(sink.warnings).filter(Boolean)).toEqual([]);
   await sink.write(placed({ topic, partition: 1 }, [set("c", 1), set("a", 3)]));
   await sink.write(log);
   expect(sink.warnings["versions"]).toContain("shared-1 at offset 1");
+});
+
+test("a record from before the topic grew loses without a warning", async () => {
+  const topic = "doubled";
+  await (await open(topic)).close?.();
+  await using sink = await watched(topic);
+  await sink.write(placed({ topic, partition: 1, offset: 9 }, [set("a", 2)]));
+  await sink.write(placed({ topic, offset: 1 }, [set("a", 1), set("a", 3)]));
+  expect(sink.warnings["versions"]).toContain("doubled-0 at offset 2");
 });
 
 test("days and microseconds in fields of dates leave a warning", async () => {

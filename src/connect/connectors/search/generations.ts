@@ -62,6 +62,11 @@ export class Versions {
     const [base] = line.findLast(([, { starts }]) => offset >= (starts[partition] ?? 0)) ?? line[0];
     return String(base + BigInt(offset));
   }
+
+  /** Whether it was there before its topic last got partitions. */
+  isBeforeGrowth({ topic, partition, offset }: Origin): boolean {
+    return this.#lines.get(topic)!.some(([, { starts }]) => offset < (starts[partition] ?? 0));
+  }
 }
 
 type Reading = Omit<Generation, "starts">;

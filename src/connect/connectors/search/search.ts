@@ -89,7 +89,7 @@ class SearchWriter implements SinkWriter {
       size = 0;
     }
     if (actions.length > 0) await this.#bulk(actions);
-    this.#overtaken.tell(this.#context);
+    this.#context.warn("versions", this.#overtaken.warning);
   }
 
   async close(): Promise<void> {
@@ -185,8 +185,14 @@ class SearchWriter implements SinkWriter {
       const [[action, item]] = Object.entries(entry);
       const isOvertaken = item.status === 409 && action !== "update";
       if (!isOvertaken) this.#check(action, item);
+      else if (this.#isMeantToLose(actions[at].record)) continue;
       this.#overtaken.note(actions[at], isOvertaken ? "overtaken" : "other");
     }
+  }
+
+  /** A dead letter that is tried again, or a record whose key may have moved to a new partition. */
+  #isMeantToLose({ origin, first = origin }: SinkRecord): boolean {
+    return first.topic !== origin.topic || this.#versions.isBeforeGrowth(first);
   }
 
   #check(action: string, item: Item): void {
