@@ -8,7 +8,7 @@ import { crc32c } from "../bytes/crc32c.ts";
 import { Fault, fetchMessageOf, granted, isDamaged } from "../errors.ts";
 import { checkBatch, splitBatches } from "../records/batch-layout.ts";
 import { parseKey } from "../tier/object-format.ts";
-import type { CreatingStore, KeyPage } from "../tier/object-store.ts";
+import { pagesOf, type CreatingStore } from "../tier/object-store.ts";
 import { StoreRefusal } from "../tier/s3-store.ts";
 import { parseBucket } from "../tier/tier-option.ts";
 import { FolderStore } from "./folder-store.ts";
@@ -26,8 +26,8 @@ import {
 } from "./manifest.ts";
 import { tryPatiently, type Patience } from "./tries.ts";
 
-/** Of one listing: a store that never ends it must not hold the command for ever. */
-const pagesMax = 10_000;
+/** Some six million keys. */
+const listingBytesMax = 2 ** 30;
 /** Bytes may go wrong on their way, too. */
 const readsMax = 3;
 const mark = {
@@ -140,17 +140,9 @@ export class Archive {
   }
 
   async #keys(prefix: string): Promise<string[]> {
-    const keys: (readonly string[])[] = [];
-    for (let cursor: string | null = null; keys.length < pagesMax;) {
-      const after: string | null = cursor;
-      const page: KeyPage = await this.#request("list", prefix, (signal) =>
-        this.#store.list(prefix, after, signal),
-      );
-      keys.push(page.keys);
-      cursor = page.cursor;
-      if (cursor === null) return keys.flat();
-    }
-    throw new Fault("tier_unavailable", `Cannot list ${this.name}/${prefix}: it does not end`);
+    const list = (cursor: string | null) =>
+      this.#request("list", prefix, (signal) => this.#store.list(prefix, cursor, signal));
+    return (await Array.fromAsync(pagesOf(`${this.name}/${prefix}`, list, listingBytesMax))).flat();
   }
 
   async #request<T>(

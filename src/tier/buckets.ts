@@ -13,7 +13,7 @@ import type { TierObject } from "../partition/tier-manifest.ts";
 import { Claim, tokenBytes } from "./claim.ts";
 import { decodeIndex, encodeIndex, objectName, parseKey } from "./object-format.ts";
 import type { IndexedBlock, ObjectContent, ObjectOrigin } from "./object-format.ts";
-import type { ByteRange, KeyPage, ObjectStore } from "./object-store.ts";
+import { pagesOf, type ByteRange, type ObjectStore } from "./object-store.ts";
 
 /** A read ends before the call of the node that asked for it does. An upload of 16 MiB needs 140 KB/s. */
 const timeoutsMs = {
@@ -23,9 +23,9 @@ const timeoutsMs = {
   list: 30_000,
   delete: 30_000,
 } as const;
-/** Of one listing: a store that never ends it must not hold up the sweeps for ever. */
-const pagesMax = 10_000;
-/** Each holds a listing in memory, and at times an object. */
+/** Some 700,000 objects of one log. */
+const listingBytesMax = 2 ** 28;
+/** Each holds a page of keys in memory, and at times an object. */
 const sweepsAtOnce = 4;
 /** Far more than any has: a block takes about 100 bytes. */
 const indexBytesMax = 1024 * 1024;
@@ -107,10 +107,11 @@ export class Buckets {
 
   /** The log's objects in all buckets that have an index, which is written last. */
   async list(logId: string): Promise<(ListedObject & { readonly name: string })[]> {
+    const prefix = this.#prefixOf(logId);
     const objects = [];
     for (const region of this.regions)
-      for await (const key of this.#keys({ region, prefix: this.#prefixOf(logId) })) {
-        const origin = key.endsWith(".index") ? parseKey(key) : null;
+      for await (const keys of this.#keys({ region, prefix }, listingBytesMax)) {
+        const origin = parseKey(keys.find((key) => key.endsWith(".index")) ?? "");
         if (origin !== null) objects.push({ ...origin, region });
       }
     return objects;
@@ -187,7 +188,7 @@ export class Buckets {
     const { leadsController, reachable } = this.#parts;
     if (!leadsController()) return;
     const prefix = this.#prefixOf("nodes");
-    for await (const key of this.#keys({ region, prefix })) {
+    for await (const [key] of this.#keys({ region, prefix })) {
       const nodeId = key.slice(prefix.length);
       if (!/^\d+$/.test(nodeId) || reachable(Number(nodeId))) continue;
       const found = await this.#readClaim({ region, key });
@@ -210,8 +211,7 @@ export class Buckets {
   async #sweep({ region, prefix }: Listing, isDead: IsDead): Promise<boolean> {
     const isSole = (): boolean => this.#claims.get(region)!.isSole;
     if (!isSole()) return false;
-    const listed = new Set(await Array.fromAsync(this.#keys({ region, prefix })));
-    for (const keys of Map.groupBy(listed, (key) => key.replace(/\.\w+$/, "")).values()) {
+    for await (const keys of this.#keys({ region, prefix })) {
       const own = keys.filter((key) => parseKey(key) !== null);
       if (own.length === 0) continue;
       if (!(await isDead({ ...parseKey(own[0])!, region, isWhole: own.length === 2 }))) continue;
@@ -226,18 +226,25 @@ export class Buckets {
     return true;
   }
 
-  /** Only those with the prefix, whatever the store lists. */
-  async *#keys({ region, prefix }: Listing): AsyncGenerator<string> {
-    let cursor: string | null = null;
-    for (let pages = 0; pages < pagesMax; pages += 1) {
-      const page: KeyPage = await this.#request(
-        { action: "list", region, key: prefix },
-        (store, signal) => store.list(prefix, cursor, signal),
+  /** Those of one object together. Only objects and claims with the prefix, whatever the store lists. */
+  async *#keys({ region, prefix }: Listing, bytesMax = Infinity): AsyncGenerator<string[]> {
+    const list = (cursor: string | null) =>
+      this.#request({ action: "list", region, key: prefix }, (store, signal) =>
+        store.list(prefix, cursor, signal),
       );
-      yield* page.keys.filter((key) => key.startsWith(prefix));
-      cursor = page.cursor;
-      if (cursor === null) return;
+    const isOurs = (key: string) =>
+      key.startsWith(prefix) && (parseKey(key) !== null || /^\d+$/.test(key.slice(prefix.length)));
+    // A page may end between the two keys of an object, or repeat one of them, and half an object would be swept.
+    let open: string[][] = [];
+    for await (const page of pagesOf(prefix, list, bytesMax)) {
+      const keys = new Set([...open.flat(), ...page.filter(isOurs)]);
+      const first = indexKeyOf(open[0]?.[0] ?? "");
+      const news = [...keys].filter((key) => key >= first);
+      const objects = [...Map.groupBy(news, indexKeyOf).values()];
+      open = objects.splice(-1);
+      yield* objects;
     }
+    yield* open;
   }
 
   #read(
@@ -301,6 +308,8 @@ function objectOf(at: ListedObject, index: Uint8Array): TierObject {
     indexSum: crc32c(index),
   };
 }
+
+const indexKeyOf = (key: string): string => key.replace(/\.log$/, ".index");
 
 type IsDead = (object: SweptObject) => Promise<boolean>;
 

@@ -2,6 +2,8 @@
 //
 // A call may fail, hang, take effect after it was given up, or bring wrong bytes: buckets.ts expects all of it.
 
+import { Fault } from "../errors.ts";
+
 export interface ByteRange {
   readonly position: number;
   readonly bytes: number;
@@ -37,4 +39,23 @@ export interface TierOptions {
   /** Bytes at which an object is full, and a block of it; tests make them tiny. */
   readonly objectBytes?: number;
   readonly blockBytes?: number;
+}
+
+const pagesMax = 10_000;
+
+/** Throws tier_unavailable rather than go on for ever, or beyond `bytesMax` of memory for who keeps all keys. */
+export async function* pagesOf(
+  name: string,
+  list: (cursor: string | null) => Promise<KeyPage>,
+  bytesMax: number,
+): AsyncGenerator<readonly string[]> {
+  let cursor: string | null = null;
+  for (let [pages, bytes] = [0, 0]; pages < pagesMax && bytes <= bytesMax; pages += 1) {
+    const page = await list(cursor);
+    yield page.keys;
+    ({ cursor } = page);
+    if (cursor === null) return;
+    for (const key of page.keys) bytes += 64 + key.length;
+  }
+  throw new Fault("tier_unavailable", `Cannot list ${name}: it is too long, or does not end`);
 }

@@ -178,7 +178,7 @@ export class PartitionTiering {
     const named = new Set(manifest.objects.map(({ name }) => name));
     const begun = new Map(manifest.uploads.map(({ writer, serial }) => [writer, serial]));
     const start = manifest.objects.at(0)?.firstOffset ?? manifest.startOffset;
-    const kept: string[] = [];
+    const kept = { count: 0, first: "" };
     const [lastSerial, died] = [this.#serial, this.#objectsWritten - named.size];
     const isDead = async (object: SweptObject): Promise<boolean> => {
       const { name, term, firstOffset, writer, serial } = object;
@@ -194,14 +194,14 @@ export class PartitionTiering {
       // Hours may have passed, and a restore may have given the log's id to another.
       this.#checkTerm();
       if (isSpare) return isBegun || !(await this.#isYoung(object, await retentionMs()));
-      kept.push(name);
+      if (kept.count++ === 0) kept.first = name;
       return false;
     };
     if (!(await buckets.sweep(logId, isDead))) return;
     this.#objectsWritten -= died;
     this.#sweptAt = world.monotonic();
-    if (kept.length === 0) return;
-    const detail = `Cannot delete ${kept.length} objects of ${logId} that its manifest does not name, the first is ${kept[0]}: they may hold the last copy of records. Copy them out of the bucket, then delete them or the records up to their end`;
+    if (kept.count === 0) return;
+    const detail = `Cannot delete ${kept.count} objects of ${logId} that its manifest does not name, the first is ${kept.first}: they may hold the last copy of records. Copy them out of the bucket, then delete them or the records up to their end`;
     onFault(new Fault("storage_damaged", detail));
   }
 

@@ -6,6 +6,7 @@
 import { createHash } from "node:crypto";
 import { AwsV4Signer } from "aws4fetch";
 import { bodyOf } from "../bytes/answer-body.ts";
+import { ownText } from "../bytes/unicode.ts";
 import { withPlainAnswer } from "../plain-answers.ts";
 import type { ByteRange, CreatingStore, KeyPage } from "./object-store.ts";
 
@@ -151,4 +152,6 @@ const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
 /** Entities stay as they are: our own keys have none. */
 const elementsOf = (xml: string, name: string): string[] =>
-  Array.from(xml.matchAll(new RegExp(`<${name}>([^<]*)</${name}>`, "g")), ([, text]) => text);
+  Array.from(xml.matchAll(new RegExp(`<${name}>([^<]*)</${name}>`, "g")), ([, text]) =>
+    ownText(text),
+  );

@@ -53,3 +53,38 @@ test("a failure says why, also where Deno has that in the cause", async () => {
     "Connection refused",
   );
 });
+
+const keyOf = (serial: number, suffix: string) =>
+  `c/t/${objectName({ firstOffset: serial, term: 1, writer: "0".repeat(16), serial })}.${suffix}`;
+
+test("a sweep goes page by page, and takes no object for half a one", async () => {
+  const { world, bucket, start } = oneObject();
+  const buckets = start();
+  await world.run(10_500);
+  const pages = [
+    [keyOf(1, "index"), keyOf(1, "json")],
+    [keyOf(1, "log"), keyOf(2, "index")],
+    [keyOf(1, "log"), keyOf(2, "index"), keyOf(2, "log"), keyOf(3, "log")],
+  ];
+  bucket.list = async () => ({ keys: pages.shift()!, cursor: pages.length > 0 ? "more" : null });
+  const seen: string[] = [];
+  await world.until(
+    buckets.sweep("t", async ({ serial, isWhole }) => {
+      seen.push(`${serial} ${isWhole} ${pages.length}`);
+      return false;
+    }),
+  );
+  expect(seen).toEqual(["1 true 1", "2 true 0", "3 false 0"]);
+});
+
+test.each([
+  [1, 10_000],
+  [2 ** 22, 64],
+])("an endless listing with keys of %d bytes fails after %d pages", async (bytes, wanted) => {
+  const { bucket, start } = oneObject();
+  const keys = ["x".repeat(bytes)];
+  let pages = 0;
+  bucket.list = async () => ({ keys, cursor: String((pages += 1)) });
+  expect(await start().list("t").catch(String)).toContain("does not end");
+  expect(pages).toBe(wanted);
+});
