@@ -317,15 +317,26 @@ export async function readInTurn<T>(
   }
 }
 
-/** For who may wait for other things between a fetch and its answer: each turn ends with its fetch, and has one step. */
-export const recordsInTurn = ({ services, context }: RouteContext): Pick<RecordVerbs, "fetch"> => ({
-  fetch: (request) =>
-    fetchInTurn(services, context, {
-      fetch: (again) =>
-        services.broker.records.fetch(again ? { ...request, maxWaitMs: 0 } : request),
-      minBytes: request.minBytes,
-    }).finally(() => endTurn(context)),
-});
+/** For who fetches several at once, or waits for other things before it answers: each turn ends with its fetch, and has one step. */
+export function recordsInTurn({ services, context }: RouteContext): Pick<RecordVerbs, "fetch"> {
+  /** Large ones that are not released. Who has one takes steps alone: else all of a crowd would stand in line with a page each. */
+  const held = new Set<FetchResponse>();
+  return {
+    async fetch(request) {
+      const own = { ...context, turn: null };
+      const fetch: Fetch = (again) =>
+        services.broker.records.fetch(again ? { ...request, maxWaitMs: 0 } : request);
+      const wanted = { fetch, minBytes: request.minBytes };
+      const goesOn = held.size > 0;
+      const fetching = goesOn ? fetch(false) : fetchInTurn(services, own, wanted);
+      const fetched = await fetching.finally(() => endTurn(own));
+      if ("ok" in fetched || storedBytes(fetched) <= stepBytesMin) return fetched;
+      if (goesOn) await stepOfPage(services.steps, own, storedBytes(fetched));
+      held.add(fetched);
+      return { ...fetched, release: () => void (held.delete(fetched) && fetched.release()) };
+    },
+  };
+}
 
 async function fetchAfterWait(
   { steps, largeReads }: Services,

@@ -3,7 +3,7 @@
 // Promise: a group that fails does not stop the others.
 
 import { startConfig } from "../broker/shares.ts";
-import { granted, refusalOf, type Code } from "../errors.ts";
+import { Fault, granted, refusalOf, type Code } from "../errors.ts";
 import { copyAcls } from "./acls.ts";
 import {
   anywhere,
@@ -13,8 +13,10 @@ import {
   refuseOffline,
   type Copies,
   type Footholds,
+  type Group,
 } from "./groups.ts";
-import type { Answer } from "./protocol.ts";
+import type { Answer, Question } from "./protocol.ts";
+import type { Remote } from "./remote.ts";
 import { mapBounded, type MirrorParts } from "./site.ts";
 import type { GroupOffset, Mirror } from "./tables.ts";
 
@@ -39,6 +41,37 @@ const lastingCodes: ReadonlySet<Code> = new Set([
   "offset_metadata_too_large",
   "policy_violation",
 ]);
+
+/** A page ends with the group that fills it: some 100,000 offsets. */
+export const pageBytes = 8 * 2 ** 20;
+/** Of all pages, for a source may never end them. */
+const bytesMax = 64 * pageBytes;
+
+/** About its bytes in memory. */
+export const weightOf = ({ groupId, offsets }: Omit<Group, "kind">): number =>
+  offsets.reduce((sum, one) => sum + 64 + one.topic.length + one.metadata.length, 128) +
+  groupId.length;
+
+/** All pages as one. Throws mirror_source_failed. */
+export async function askClients(
+  remote: Pick<Remote, "ask">,
+  question: Question<"clients">,
+): Promise<Answer<"clients">> {
+  let [groups, shares]: Omit<Group, "kind">[][] = [[], []];
+  let gap: string | null = null;
+  for (let [from, bytes] = ["", 0]; bytes < bytesMax;) {
+    const page = await remote.ask("clients", { ...question, from });
+    const told = [page.groups, page.shares?.groups ?? []];
+    // Any page may come from a node of an older version, which tells all groups.
+    const news = told.map((some) => some.filter(({ groupId }) => groupId >= from));
+    [groups, shares, gap] = [groups.concat(news[0]), shares.concat(news[1]), gap ?? page.gap];
+    if (page.next === null)
+      return { ...page, groups, gap, shares: page.shares && { ...page.shares, groups: shares } };
+    const weight = news.flat().reduce((sum, group) => sum + weightOf(group), 0);
+    [from, bytes] = [page.next, bytes + Math.max(weight, pageBytes)];
+  }
+  throw new Fault("mirror_source_failed", "The source has too many offsets for one mirror");
+}
 
 /** Those that were set for the group. */
 export async function configsOf(

@@ -10,7 +10,7 @@
 import { isJump } from "../cluster/sole-survivor.ts";
 import { granted } from "../errors.ts";
 import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../records/batch-layout.ts";
-import { isSameRecord, lookInto, type Fingerprint, type Place } from "./fingerprints.ts";
+import { isSameRecord, lookInto, readNow, type Fingerprint, type Place } from "./fingerprints.ts";
 import type { MirrorParts } from "./site.ts";
 
 export interface Sample {
@@ -66,13 +66,11 @@ export async function differs(
 }
 
 async function isInJump(
-  { broker }: MirrorParts,
+  parts: MirrorParts,
   { topic, partition }: Place,
   offset: number,
 ): Promise<boolean> {
-  const positions = [{ topic, partition, offset, maxBytes: 1 }];
-  const now = { maxBytes: 1, minBytes: 0, maxWaitMs: 0 };
-  const read = granted(await broker.records.fetch({ positions, ...now }));
+  const read = await readNow(parts, { topic, partition, offset, maxBytes: 1 });
   try {
     const [page] = read.partitions;
     if (!page.ok && page.code === "offset_out_of_range") return false;

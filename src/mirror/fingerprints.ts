@@ -3,6 +3,7 @@
 // Promise: a fingerprint is the same however its batch was packed or compacted. What cannot be read is thrown, and never taken
 // for a hole. Left to others: what follows from them (divergence.ts).
 
+import type { FetchPosition } from "../broker/broker.ts";
 import { visibleBatches } from "../broker/visible-batches.ts";
 import { crc32c } from "../bytes/crc32c.ts";
 import { VarintReader } from "../bytes/varint.ts";
@@ -26,14 +27,8 @@ export interface Fingerprint {
   readonly isFleeting: boolean;
 }
 
-type Span = Readonly<Record<"from" | "end", number>>;
-
-interface Search {
-  readonly end: number;
-  readonly readsMax?: number;
-  /** Its caller has left. */
-  readonly signal?: AbortSignal | undefined;
-}
+/** Empty unless `from < end`. */
+export type Span = Readonly<Record<"from" | "end", number>>;
 
 /** A read is sized by it. Records that are larger cost two reads each. */
 const bytesPerOffset = 64 * 1_024;
@@ -45,10 +40,9 @@ export const isSameRecord = (one: Fingerprint, other: Partial<Fingerprint> | nul
 export async function lastBefore(
   parts: MirrorParts,
   place: Place,
-  { end, readsMax = Infinity, signal }: Search,
+  { end, readsMax = Infinity }: { readonly end: number; readonly readsMax?: number },
 ): Promise<Fingerprint | null> {
   for (let [step, reads] = [1, 0]; end > 0 && reads < readsMax; reads += 1) {
-    if (signal?.aborted) throw new Fault("request_timed_out", "The search was cut short");
     const from = Math.max(0, end - step);
     const found = await lookInto(parts, place, { from, end });
     if (typeof found === "object") return found;
@@ -67,9 +61,7 @@ export async function lookInto(
   { from, end }: Span,
 ): Promise<Fingerprint | number | "expired" | "too long"> {
   const maxBytes = Math.min(1 + (end - from - 1) * bytesPerOffset, limits.entryBytesMax);
-  const positions = [{ topic, partition, offset: from, maxBytes }];
-  const now = { maxBytes, minBytes: 0, maxWaitMs: 0 };
-  const read = granted(await parts.broker.records.fetch({ positions, ...now }));
+  const read = await readNow(parts, { topic, partition, offset: from, maxBytes });
   try {
     const [page] = read.partitions;
     if (!page.ok && from < Number(page.members?.logStartOffset ?? 0)) return "expired";
@@ -88,6 +80,14 @@ export async function lookInto(
   } finally {
     read.release();
   }
+}
+
+/** To be released. Throws refusals. */
+export async function readNow(parts: MirrorParts, position: FetchPosition) {
+  const { records = parts.broker.records, signal } = parts;
+  if (signal?.aborted) throw new Fault("request_timed_out", "The search was cut short");
+  const now = { maxBytes: position.maxBytes, minBytes: 0, maxWaitMs: 0 };
+  return granted(await records.fetch({ positions: [position], ...now }));
 }
 
 /** The batch's last record within the span. Throws refusals, also for a batch that is garbage. */

@@ -7,6 +7,7 @@ import { isMirrored } from "../cluster/topic-owner.ts";
 import { Fault, refusalOf, granted } from "../errors.ts";
 import { unpackFromStranger } from "../bytes/message-pack.ts";
 import { sleep } from "../world.ts";
+import { askClients } from "./clients.ts";
 import { checkNoneSkips, groupsIn, moveBack } from "./groups.ts";
 import { takeOver, type Link } from "./ownership.ts";
 import { bytesOf } from "./pages.ts";
@@ -130,7 +131,7 @@ export class Mirrors {
     const names = new Set(begun.map((topic) => topic.name));
     await checkNoneSkips(
       this.#parts,
-      groupsIn(this.#parts, await remote.ask("clients", { topics }), names),
+      groupsIn(this.#parts, await askClients(remote, { topics }), names),
     );
     await remote.ask("link", {
       clusterId: clusterIdOf(this.#parts),

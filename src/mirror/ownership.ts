@@ -17,13 +17,14 @@ import { chosenFactor } from "../cluster/layout.ts";
 import type { TopicOwner } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, granted } from "../errors.ts";
+import type { Span } from "./fingerprints.ts";
 import { withTakeover } from "./history.ts";
 import { appendPage, readPages } from "./pages.ts";
 import type { SourceTopic } from "./protocol.ts";
 import type { Remote } from "./remote.ts";
 import { changeOwner, clusterIdOf, logOf, ownerOf, setSeals, type MirrorParts } from "./site.ts";
 import type { Mirror } from "./tables.ts";
-import { tailsOf, type Tail } from "./tails.ts";
+import { tailsOf } from "./tails.ts";
 
 /** One mirror at one node. */
 export interface Link extends MirrorParts {
@@ -112,7 +113,7 @@ export async function follow(link: Link, known: TopicState, source: SourceTopic)
 }
 
 /** Copies them, at their offsets, into NAME.diverged-EPOCH, which nobody writes, mirrors or expires. */
-async function keepTails(link: Link, topic: TopicState, tails: readonly Tail[]): Promise<void> {
+async function keepTails(link: Link, topic: TopicState, tails: readonly Span[]): Promise<void> {
   const kept = await tailTopic(link, topic);
   const ends = await setSeals(link, kept, { epoch: 0, sealed: true });
   if (ends === null) throw new Fault("precondition_failed", `${kept.name} is being written`);

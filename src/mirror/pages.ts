@@ -6,12 +6,7 @@
 // Transactions end at the source: a copy never has one open, which nobody could end after the source's death. Promise: a
 // batch is appended at its own offset or not at all, however many copy at once.
 
-import type {
-  FetchPosition,
-  FetchedPartition,
-  FetchRequest,
-  RecordVerbs,
-} from "../broker/broker.ts";
+import type { FetchPosition, FetchedPartition, FetchRequest } from "../broker/broker.ts";
 import type { PartitionLog } from "../broker/partition-log.ts";
 import { verbs } from "../broker/partition-verbs.ts";
 import { Fault, granted } from "../errors.ts";
@@ -32,6 +27,7 @@ import {
 import type { BatchRules } from "../records/batch-validator.ts";
 import { nextTurn } from "../world.ts";
 import { committedBatches } from "./committed-batches.ts";
+import type { Span } from "./fingerprints.ts";
 import type { Page } from "./protocol.ts";
 import type { MirrorParts } from "./site.ts";
 
@@ -69,7 +65,7 @@ export const bytesOf = (pages: readonly Page[]): number =>
 /** One page a position, up to the last stable offset, borrowed until `held` is disposed. A position below the log start reads
  *  from there. */
 export async function readPages(
-  parts: MirrorParts & { readonly records?: Pick<RecordVerbs, "fetch"> },
+  parts: MirrorParts,
   wanted: readonly Omit<FetchPosition, "maxBytes">[],
   {
     held,
@@ -192,10 +188,7 @@ function* withHoles(page: Page, offset: number): Generator<Uint8Array> {
 
 /** Retention goes by `timestamp`; -1: by the append. Too late a one would keep old records, too early a one put the groups that
  *  stand in the hole out of range. */
-function* hole(
-  { from, end }: Record<"from" | "end", number>,
-  timestamp: number,
-): Generator<Uint8Array> {
+function* hole({ from, end }: Span, timestamp: number): Generator<Uint8Array> {
   for (let baseOffset = from; baseOffset < end; baseOffset += holeMax) {
     const bytes = new Uint8Array(batchHeaderBytes);
     writeEmptyBatch(bytes, Math.min(holeMax, end - baseOffset));

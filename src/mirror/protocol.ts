@@ -109,15 +109,18 @@ export const exchanges = {
   clients: {
     route: "reads",
     /** `awaitsMarkers`: with the offsets of every transaction that is committed by now. `takesPart`: groups that cannot be
-     *  read are left out, and do not fail the answer. Older versions pass over both. */
+     *  read are left out, and do not fail the answer. `from`: only a page of the groups, by their ids from this one on.
+     *  Older versions pass over all three. */
     question: shape<{
       topics: string;
       awaitsMarkers?: boolean | undefined;
       takesPart?: boolean | undefined;
+      from?: string | undefined;
     }>({
       topics: text,
       awaitsMarkers: optional(flag),
       takesPart: optional(flag),
+      from: optional(text),
     }),
     answer: shape({
       groups,
@@ -126,6 +129,8 @@ export const exchanges = {
       acls: nullable(list(acl)),
       /** Why groups or their last offsets may be missing; null: none is. */
       gap: nullable(short),
+      /** `from` of the next page. null: this is the last, which alone has `acls` and `fromEarliest`. */
+      next: nullable(text),
     }),
   },
   /** Makes the mirror of the other direction, unless it is there and works. */

@@ -1,5 +1,6 @@
 // This cluster as mirrors use it. A refusal ends a mirror's step, which is tried again as a whole, so here they are thrown.
 
+import type { RecordVerbs } from "../broker/broker.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import type { PartitionLog } from "../broker/partition-log.ts";
 import { verbs } from "../broker/partition-verbs.ts";
@@ -22,20 +23,22 @@ export interface MirrorParts {
   readonly secrets?: string | null | undefined;
   /** Left out: by HTTP. */
   readonly connect?: Connect;
+  /** Of a question at the door: fetches in its turn among the readers there. Left out: at once. */
+  readonly records?: Pick<RecordVerbs, "fetch">;
+  /** Its caller has left. */
+  readonly signal?: AbortSignal;
 }
 
 const atOnce = 32;
 
-/** In order, a few at a time. */
-export async function mapBounded<T, R>(
-  items: readonly T[],
-  work: (item: T) => Promise<R>,
-): Promise<R[]> {
-  const done: R[] = [];
+/** A few at a time, and no more once its reader stops. */
+export async function* inOrder<T, R>(items: readonly T[], work: (item: T) => Promise<R>) {
   for (let at = 0; at < items.length; at += atOnce)
-    done.push(...(await Promise.all(items.slice(at, at + atOnce).map(work))));
-  return done;
+    yield* await Promise.all(items.slice(at, at + atOnce).map(work));
 }
+
+export const mapBounded = <T, R>(items: readonly T[], work: (item: T) => Promise<R>) =>
+  Array.fromAsync<R>(inOrder(items, work));
 
 export const clusterIdOf = ({ broker }: MirrorParts): string => broker.controller.state.clusterId!;
 

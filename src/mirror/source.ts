@@ -5,7 +5,6 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { theCluster, type Caller } from "../authorize.ts";
-import type { RecordVerbs } from "../broker/broker.ts";
 import { startConfig } from "../broker/shares.ts";
 import { allows, rulesOf } from "../cluster/placement-rules.ts";
 import { isInternalTopic } from "../cluster/topic-names.ts";
@@ -14,7 +13,7 @@ import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, faultOf, refusalOf, granted, type Refusal } from "../errors.ts";
 import { compilePattern, filterInSlices } from "../name-pattern.ts";
 import { aclTable } from "../security/acls.ts";
-import { configsOf } from "./clients.ts";
+import { configsOf, pageBytes, weightOf } from "./clients.ts";
 import { differs, sourceHasLost } from "./divergence.ts";
 import { lastBefore } from "./fingerprints.ts";
 import {
@@ -23,6 +22,7 @@ import {
   hasShareGroups,
   listByCoordinator,
   startOffsetsOf,
+  type Group,
 } from "./groups.ts";
 import { isSameTakeover } from "./history.ts";
 import { noPage, readPages } from "./pages.ts";
@@ -31,6 +31,7 @@ import {
   changeOwner,
   clusterIdOf,
   endsIfOnline,
+  inOrder,
   mapBounded,
   ownerOf,
   setSeals,
@@ -39,13 +40,7 @@ import {
 import { mirrorTable } from "./tables.ts";
 
 /** What the door knows of a question. */
-export interface Asker {
-  readonly caller: Caller;
-  readonly signal?: AbortSignal;
-  /** Fetches a page in its turn among the door's readers; one at a time. Left out: at once. */
-  readonly records?: Pick<RecordVerbs, "fetch">;
-}
-
+export type Asker = Pick<MirrorParts, "records" | "signal"> & { readonly caller: Caller };
 export type Asked = MirrorParts & Asker;
 
 /** As one answer has found it. A silent store is not asked again: it takes 4 s for each 16 reads, and a mirror waits for 30. */
@@ -128,17 +123,16 @@ export async function fetchPages(
     allowed.length === 0
       ? []
       : await readPages(asked, allowed, { maxWaitMs: waitMs, signal: asked.signal, held });
+  const tier: Tier = { silence: null };
+  const compared = await mapBounded([...read.keys()], (at) =>
+    ifSameLog({ ...asked, tier }, allowed[at], read[at]),
+  );
   const pages = positions.map((position, at) => {
     if (before[at] !== null) return noPage(before[at]);
-    const [page, problem] = [read.shift()!, problemOf(asked, position)];
+    const [page, problem] = [compared.shift()!, problemOf(asked, position)];
     return problem === null ? page : noPage(problem);
   });
-  const tier: Tier = { silence: null };
-  return {
-    pages: await mapBounded([...pages.keys()], (at) =>
-      ifSameLog({ ...asked, tier }, positions[at], pages[at]),
-    ),
-  };
+  return { pages };
 }
 
 /** The page, unless it would continue a copy of other records. */
@@ -181,15 +175,19 @@ export async function compare(
   asked: Asked,
   { topic, samples, ends = [] }: Question<"compare">,
 ): Promise<Answer<"compare">> {
-  if (!mayRead(asked, topic))
-    throw new Fault("topic_authorization_failed", `${asked.caller.principal} may not read it`);
+  const checkRight = (): void => {
+    if (!mayRead(asked, topic))
+      throw new Fault("topic_authorization_failed", `${asked.caller.principal} may not read it`);
+  };
+  checkRight();
   const found = await mapBounded([...samples.entries()], ([partition, sample]) =>
     differs(asked, { topic, partition }, sample),
   );
   if (found.includes(true)) return { differs: true, lasts: undefined };
   const lasts = await mapBounded([...ends.entries()], ([partition, end]) =>
-    lastBefore(asked, { topic, partition }, { end, signal: asked.signal }),
+    lastBefore(asked, { topic, partition }, { end }),
   );
+  checkRight();
   return { differs: false, lasts };
 }
 
@@ -232,34 +230,39 @@ export async function clients(
   );
   const listed = lists
     .flatMap(({ groups }) => groups)
-    .filter(({ groupId }) => security.allows(caller, "describe", { type: "group", name: groupId }));
-  const withOffsets = async (some: typeof listed, offsetsOf: typeof committedOf) => {
-    const groups = await mapBounded(some, async ({ groupId }) => ({
-      groupId,
-      offsets: (await offsetsOf(asked, groupId).catch(leaveOut)).filter(({ topic }) =>
-        names.has(topic),
-      ),
-    }));
-    return groups.filter(({ offsets }) => offsets.length > 0);
-  };
-  const { shares = [], others = [] } = Object.groupBy(listed, ({ type }) =>
-    type === "share" ? "shares" : "others",
-  );
+    .filter(({ groupId }) => groupId >= (question.from ?? ""))
+    .filter(({ groupId }) => security.allows(caller, "describe", { type: "group", name: groupId }))
+    .sort((a, b) => (a.groupId < b.groupId ? -1 : 1));
+  const read = inOrder(listed, async ({ groupId, type }) => {
+    const all = (type === "share" ? startOffsetsOf : committedOf)(asked, groupId).catch(leaveOut);
+    return { groupId, type, offsets: (await all).filter(({ topic }) => names.has(topic)) };
+  });
+  const [groups, shares]: Omit<Group, "kind">[][] = [[], []];
+  let room = question.from === undefined ? Infinity : pageBytes;
+  let next: string | null = null;
+  for await (const { type, ...group } of read) {
+    if (group.offsets.length === 0) continue;
+    if (room <= 0) {
+      next = group.groupId;
+      break;
+    }
+    (type === "share" ? shares : groups).push(group);
+    room -= weightOf(group);
+  }
+  const configured = next === null ? lists.flatMap((one) => one.configured) : [];
   const acls = [...security.rows(aclTable).values()].filter(
     ({ resourceType }) => resourceType === "topic" || resourceType === "group",
   );
   return {
-    groups: await withOffsets(others, committedOf),
+    groups,
     shares: hasShareGroups(asked)
       ? {
-          groups: await withOffsets(shares, startOffsetsOf),
-          fromEarliest: await groupsFromEarliest(
-            asked,
-            lists.flatMap(({ configured }) => configured),
-          ).catch(leaveOut),
+          groups: shares,
+          fromEarliest: await groupsFromEarliest(asked, configured).catch(leaveOut),
         }
       : null,
-    acls: security.allows(caller, "describe", theCluster) ? acls : null,
+    acls: next === null && security.allows(caller, "describe", theCluster) ? acls : null,
+    next,
     gap: gaps.at(0)?.detail ?? null,
   };
 }

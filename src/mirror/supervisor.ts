@@ -7,7 +7,7 @@ import { isMirrored, isMirroredConfig } from "../cluster/topic-owner.ts";
 import { effective } from "../cluster/topic-settings.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, refusalOf, granted } from "../errors.ts";
-import { copyClients, type CopiedClients } from "./clients.ts";
+import { askClients, copyClients, type CopiedClients } from "./clients.ts";
 import { lacks, sampleBefore, sourceHasLost } from "./divergence.ts";
 import { adviceFor, type Footholds } from "./groups.ts";
 import { isSameTakeover, lagOf } from "./history.ts";
@@ -135,7 +135,7 @@ export class Supervisor {
     if (copies.size === 0) return;
     const awaitsMarkers = copies.values().some(({ isDue }) => isDue);
     if (awaitsMarkers || world.monotonic() >= this.#clientsDue) {
-      const told = await remote.ask("clients", {
+      const told = await askClients(remote, {
         topics: mirror.topics,
         awaitsMarkers,
         takesPart: true,

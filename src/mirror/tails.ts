@@ -10,21 +10,18 @@
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault } from "../errors.ts";
 import { isCompacted } from "./divergence.ts";
-import { isSameRecord, lastBefore, lookInto } from "./fingerprints.ts";
+import { isSameRecord, lastBefore, lookInto, type Span } from "./fingerprints.ts";
 import { commonEnd } from "./history.ts";
 import type { Link } from "./ownership.ts";
 import type { SourceTopic } from "./protocol.ts";
 import { clusterIdOf, mapBounded } from "./site.ts";
-
-/** Empty unless `from < end`. */
-export type Tail = Readonly<Record<"from" | "end", number>>;
 
 /** By partition, of logs that are sealed at `ends`. Throws refusals. */
 export async function tailsOf(
   link: Link,
   { name: topic, owner }: TopicState,
   { source, ends }: { readonly source: SourceTopic; readonly ends: readonly number[] },
-): Promise<Tail[]> {
+): Promise<Span[]> {
   const tails = ends.map((end, at) => ({
     from: commonEnd([owner!.history, source.history], at),
     end,

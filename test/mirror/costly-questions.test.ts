@@ -2,10 +2,13 @@
 
 import { expect, spyOn, test } from "bun:test";
 import { pack } from "msgpackr";
+import { recordsInTurn } from "../../edge/server/page.ts";
 import { Steps } from "../../edge/server/steps.ts";
 import { anonymous } from "../../src/authorize.ts";
+import { granted } from "../../src/errors.ts";
 import { compare, describe, fetchPages } from "../../src/mirror/source.ts";
 import { Security } from "../../src/security/security.ts";
+import { fetchOf } from "../broker/requests.ts";
 import { startSecureNode } from "../security/secure-node.ts";
 import { partsOf, twoSites, write } from "./two-sites.ts";
 
@@ -44,9 +47,10 @@ test("a comparison reads no more when its caller has left", async () => {
 
 test.each([
   ["mirroring", "fetch"],
+  ["mirroring", "compare"],
   ["backups", "read"],
 ])(
-  "a large page waits for its turn, and then needs its right: %s",
+  "a large page waits for its turn, and then needs its right: %s %s",
   async (route, verb) => {
     await using node = await startSecureNode();
     const { broker } = node.node;
@@ -57,8 +61,11 @@ test.each([
     const [{ topicId }, { clusterId }] = [broker.topics.named("t")!, broker.status()];
     const place = { topic: "t", partition: 0, offset: 0 };
     const positions = [{ ...place, originId: topicId, epoch: 0, clusterId, regions: [] }];
-    const question =
-      verb === "fetch" ? { positions, waitMs: 0 } : { ...place, topicId, isolation: "committed" };
+    const question = {
+      fetch: { positions, waitMs: 0 },
+      compare: { topic: "t", samples: [], ends: [1] },
+      read: { ...place, topicId, isolation: "committed" },
+    }[verb];
     const read = () =>
       fetch(`${node.url}/v1/${route}/reads`, {
         method: "POST",
@@ -68,7 +75,7 @@ test.each([
         },
         body: new Uint8Array(pack({ version: 1, verb, question })),
       }).then((answer) => answer.text());
-    expect((await read()).length).toBeGreaterThan(100_000);
+    expect(await read()).toContain(verb === "compare" ? "crc" : "x".repeat(100_000));
     using rights = spyOn(Security.prototype, "authorize");
     using _ = spyOn(Steps.prototype, "next").mockImplementation(async (_address, options) => {
       if (options?.kind === "page")
@@ -78,3 +85,21 @@ test.each([
   },
   60_000,
 );
+
+test("reads at once have a turn each, and who holds a page stands in no line for another", async () => {
+  const counts = { turns: 0, ended: 0, steps: 0 };
+  const page = { partitions: [{ ok: true, batches: [new Uint8Array(100_000)] }], release() {} };
+  const services = {
+    broker: { records: { fetch: async () => ({ ...page }) } },
+    largeReads: { isSparing: false },
+    pageTurns: { now: () => ++counts.turns && { end: () => ++counts.ended } },
+    steps: { next: async () => ++counts.steps },
+  };
+  const records = recordsInTurn({ services, context: { request: new AbortController() } } as never);
+  const read = async () => granted(await records.fetch(fetchOf("t")));
+  const held = [...(await Promise.all([read(), read()])), await read()];
+  expect(counts).toEqual({ turns: 2, ended: 2, steps: 3 });
+  for (const one of held) one.release();
+  await read();
+  expect(counts).toEqual({ turns: 3, ended: 3, steps: 4 });
+});

@@ -13,7 +13,7 @@ const mutants: readonly (readonly [test: string, file: string, find: string, rep
   ["placement", "mirror/source", "allows(rules, label)", "true"],
   ["deletions", "mirror/source", "owner?.originId !== position.originId", "!owner"],
   ["held back", "mirror/groups", "Math.min(one.offset", "Math.max(one.offset"],
-  ["switch back", "mirror/source", "await withOffsets(shares, startOffsetsOf)", "[]"],
+  ["switch back", "mirror/source", "groups: shares,", "groups: [],"],
   ["left at the end", "mirror/groups", 'from: "earliest"', 'from: "latest"'],
   ["has begun at the end", "mirror/groups", "return movesBack ||", "return"],
   ["not move back", "mirror/groups", "copyOf(one).isDue && isAhead", "isAhead"],
