@@ -2,6 +2,8 @@
 //
 //   orders.groupBy((order) => order.country).aggregate({ revenue: sum((order) => order.total), orders: count() })
 
+import { Fault } from "../errors.ts";
+
 /** Of the built-in ones: throws where `add` would. A table must not keep such a value, or it would be removed without having been added. */
 export const check: unique symbol = Symbol("check");
 
@@ -102,19 +104,32 @@ export function sideBySide<V>(aggregates: Aggregates<V>): Aggregate<V, Record<st
   const whole: Aggregate<V, Record<string, unknown>> = {
     pure: all("pure"),
     init: () => each((part) => part.init()),
-    add: (totals, value) => each((part, name) => part.add(totals[name], value)),
+    add: (totals, value) => each((part, name) => part.add(totalOf(totals, name), value)),
     [check]: (value) => parts.forEach(([, part]) => part[check]?.(value)),
     ...(any("overTable") && {
       overTable: sideBySide(each((part) => part.overTable ?? part) as Aggregates<V>),
     }),
   };
   if (all("remove"))
-    whole.remove = (totals, value) => each((part, name) => part.remove!(totals[name], value));
-  if (all("merge")) whole.merge = (a, b) => each((part, name) => part.merge!(a[name], b[name]));
+    whole.remove = (totals, value) =>
+      each((part, name) => part.remove!(totalOf(totals, name), value));
+  if (all("merge"))
+    whole.merge = (a, b) => each((part, name) => part.merge!(totalOf(a, name), totalOf(b, name)));
   if (any("result"))
     whole.result = (totals) =>
-      each((part, name) => (part.result ? part.result(totals[name]) : totals[name]));
+      each((part, name) =>
+        part.result ? part.result(totalOf(totals, name)) : totalOf(totals, name),
+      );
   return whole;
+}
+
+/** Of an aggregate that is newer than the state, the total would be NaN for good, or lack the values so far. */
+function totalOf(totals: Record<string, unknown>, name: string): unknown {
+  if (Object.hasOwn(totals, name)) return totals[name];
+  throw new Fault(
+    "state_mismatch",
+    `Cannot aggregate "${name}": the state is of a version without it. Take it out, run \`rivulet apps reset APP\`, or give the app a new name`,
+  );
 }
 
 function extreme<V, C>(of: (value: V) => C, pick: (a: C, b: C) => C): Aggregate<V, C | null> {

@@ -209,7 +209,8 @@ export class Epochs {
 
 /** No record's fault, so none may be skipped for it. */
 export const isOurs = (error: unknown): boolean =>
-  error instanceof Bug || (error instanceof Fault && /^(storage_|overloaded$)/.test(error.code));
+  error instanceof Bug ||
+  (error instanceof Fault && /^(storage_|overloaded$|state_mismatch$)/.test(error.code));
 
 export const placeOf = ({ topic, partition, offset }: InputRecord): string =>
   `offset ${offset} of ${topic}-${partition}`;

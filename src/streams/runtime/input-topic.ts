@@ -123,6 +123,7 @@ const waitMs = 20_000;
  *  be too large for the line. */
 const patienceMs = { first: 5_000, max: 30_000 };
 const againMs = 500;
+const advice = "An app needs `rivulet apps reset APP`; a SQL query must be dropped and made again";
 
 export class InputTopic {
   readonly name: string;
@@ -341,7 +342,7 @@ export class InputTopic {
     const [start, end] = [Number(problem?.["logStartOffset"]), Number(problem?.["logEndOffset"])];
     const name = `${this.name}-${one.partition}`;
     if (one.readOffset > end) {
-      const detail = `Cannot read ${name} at offset ${one.readOffset}: it ends at ${end}, so records were lost. Reset the app`;
+      const detail = `Cannot read ${name} at offset ${one.readOffset}: it ends at ${end}, so records were lost. ${advice}`;
       throw new Fault("input_changed", detail);
     }
     if (one.readOffset >= 0 && one.readOffset < start)
@@ -353,7 +354,7 @@ export class InputTopic {
   }
 
   #gone(): Fault {
-    const detail = `Cannot go on in ${this.name}: the topic that was read so far has been deleted. Reset the app`;
+    const detail = `Cannot go on in ${this.name}: the topic that was read so far has been deleted. ${advice}`;
     return new Fault("input_changed", detail);
   }
 }

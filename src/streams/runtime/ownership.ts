@@ -69,8 +69,12 @@ export class Ownership {
       this.#changelog = await openChangelog(client, this.#task, signal);
       const repartitionTopics = await this.#makeTopics();
       await this.#restore();
-      await this.#begin(AbortSignal.any([reading.signal, signal]));
       const progress = new Progress({ ...this.#task, repartitionTopics, signal: over });
+      await this.#begin(AbortSignal.any([reading.signal, signal])).catch(async (error: unknown) => {
+        if (error instanceof Fault && error.code === "input_changed")
+          await progress.tellUnread(file.end?.inputs ?? {});
+        throw error;
+      });
       const { inputs } = this.#epochs;
       while (!signal.aborted) {
         const gathered = await this.#epochs.gather(search.countMax, signal);

@@ -44,6 +44,19 @@ export class Progress {
     await this.#tell(positions);
   }
 
+  /** Of inputs that were made anew. The group's offsets went with the old topic, so an app that stands would have no lag. */
+  async tellUnread(positions: Positions): Promise<void> {
+    const { client, world, signal } = this.#parts;
+    for (const [name, { topicId }] of Object.entries(positions)) {
+      const topic = await withDeadline(world, { ms: patienceMs, signal }, (limited) =>
+        client.admin.describeTopic(name, { signal: limited }),
+      ).catch(() => null);
+      if (topic === null || topic.topicId === topicId) continue;
+      const offsets = Array.from({ length: topic.partitions }, () => 0);
+      await this.#tell({ [name]: { topicId: topic.topicId, offsets, times: [] } });
+    }
+  }
+
   async #tell(positions: Positions): Promise<void> {
     const { client, app, world, signal, warn } = this.#parts;
     const offsets = Object.entries(positions).flatMap(([topic, position]) =>

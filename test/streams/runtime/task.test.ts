@@ -94,6 +94,27 @@ test("state of other operators, another input topic and a view's name that is ta
   await rig.client.admin.deleteTopic("in");
   await rig.broker.send("in", keyed("x", "y"));
   expect(await failureOf({ graph: counts })).toMatchObject({ code: "input_changed" });
+  expect(await rig.broker.lagOf("bank")).toBe(2);
+});
+
+test("a new member of an aggregate stops the app, whatever onError says, and spoils no total", async () => {
+  await using rig = await Rig.start();
+  const run = (...names: string[]) => {
+    const bank = app("bank");
+    const members = Object.fromEntries(names.map((name) => [name, sum(() => 1)]));
+    bank.stream("in").groupByKey().aggregate(members).view("totals");
+    return rig.run({ graph: bank.graph, onError: "skip" });
+  };
+  await rig.broker.send("in", keyed("x"));
+  const first = run("a", "b");
+  await dealtWith(first, 1);
+  await first.stop();
+  await rig.broker.send("in", keyed("x"));
+  expect(await run("a", "c").done.catch((error: unknown) => error)).toMatchObject({
+    code: "state_mismatch",
+  });
+  await dealtWith(run("b"), 1);
+  expect(await rig.rows("totals")).toEqual({ x: { b: 2 } });
 });
 
 const failing = graphOf<number>((input) => {
