@@ -10,6 +10,7 @@ import {
   type PersistentQuery,
   type RecordFormat,
   type Source,
+  type SourceTopic,
 } from "../catalogue.ts";
 import { resolveType } from "../resolve-type.ts";
 import { fail } from "../errors.ts";
@@ -239,10 +240,10 @@ const writerOf = (name: string, { catalogue }: Planning): PersistentQuery | unde
   catalogue.queries.values().find(({ sink, role }) => sink.name === name && role === "create");
 
 /** Queries that run already go on with the columns that they were planned with. */
-export function alterSource(
+export async function alterSource(
   { name, source: kind, add }: AlterSource,
   context: Planning,
-): ChangePlan {
+): Promise<ChangePlan> {
   const old = sourceNamed(context.catalogue.sources, name);
   if (old.kind !== kind || old.topic === undefined)
     fail("invalid_statement", `${printName(name)} is a ${old.kind}, not a ${kind}`);
@@ -256,14 +257,31 @@ export function alterSource(
       "invalid_statement",
       `${printName(name)} is made by a query: add columns with CREATE OR REPLACE .. AS SELECT`,
     );
-  const { schema: _outgrown, ...valueFormat } = old.topic.valueFormat;
+  const values = [...old.values, ...add.map(columnOf)];
+  const valueFormat = await grownFormat(old.topic, values, context);
   const source: Stored = {
     ...old,
     text: `${old.text.replace(/;?$/, ";")}\n${context.text}`,
     topic: { ...old.topic, valueFormat },
-    values: [...old.values, ...add.map(columnOf)],
+    values,
   };
   checkColumns(source);
   checkStorage(source);
   return change(`${titleOf(kind)} ${printName(name)} altered`, { changes: [putSource(source)] });
+}
+
+/**
+ * What wrote by its subject's schema goes on by the latest, if that has these columns. Else an INSERT registers one of
+ * SQL's making, in upper case, which the topic's other readers and writers do not know.
+ */
+async function grownFormat(
+  { name, valueFormat: { schema, ...format } }: SourceTopic,
+  values: readonly Column[],
+  context: Planning,
+): Promise<RecordFormat> {
+  const latest = schema && (await latestSchema(name, "VALUE", context));
+  if (latest === undefined || latest.source.type !== schema?.source.type) return format;
+  const found = inferColumns(latest.source, { ...format, isKey: false });
+  const fits = values.every((one) => found.some((other) => other.name === one.name.toUpperCase()));
+  return fits ? { ...format, schema: { id: latest.id!, source: latest.source } } : format;
 }
