@@ -165,7 +165,7 @@ export const rules: readonly Rule[] = [
       "Its consumers are gone, stuck, or slower than the writers. Nothing is lost while the records are within retention.",
     steps: [
       "Open the group in the console, which says why, or run `rivulet groups describe GROUP`.",
-      "The groups of sinks (`connect-NAME`), Streams apps and subscriptions never have members: do not delete them. See `rivulet connect status NAME`, `rivulet apps status NAME` or `rivulet subscriptions describe NAME`.",
+      "The groups of sinks (`connect-NAME`), Streams apps, SQL queries (`sql.NAME.N`) and subscriptions never have members: do not delete them. See `rivulet connect status NAME`, `rivulet apps status NAME`, `SHOW QUERIES` in `rivulet sql`, or `rivulet subscriptions describe NAME`.",
       "Another without members: start the application. A group that nobody needs any more: `rivulet groups delete GROUP`.",
       "One partition stands still: its consumer fails at one record. Read that application's log.",
       "All move, but slowly: add consumers, up to one for each partition.",
@@ -183,7 +183,7 @@ export const rules: readonly Rule[] = [
     meaning:
       "Its target is down or refuses. Records wait and are tried again; with a limit of attempts they become dead letters, or are skipped.",
     steps: [
-      "`rivulet subscriptions attempts NAME` shows what the target answered.",
+      "`rivulet subscriptions describe NAME` shows the problem, and `rivulet subscriptions attempts NAME` what the target answered. If its key has ended, as after a rotation, store it again with a valid one.",
       "Mend the target, then try it: `rivulet subscriptions test NAME`. Delivery goes on by itself.",
       "If that takes long, spend no attempts meanwhile: `rivulet subscriptions pause NAME`.",
     ],
