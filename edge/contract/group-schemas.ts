@@ -155,6 +155,10 @@ export const groupShapes = {
           type: "object",
           properties: {
             ...committed,
+            leaderEpoch: {
+              ...committed.leaderEpoch,
+              description: "Is not stored; allowed so that what was read can be sent back",
+            },
             topicId: {
               type: "string",
               maxLength: 64,

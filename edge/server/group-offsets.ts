@@ -135,8 +135,9 @@ export async function checkOffsets(
     ([topic, ones]) => ({
       topic,
       topicId: ones[0].topicId ?? idOf(topic) ?? "",
-      partitions: ones.map(({ partition, offset, leaderEpoch = -1, metadata = "" }) => {
-        return { partition, offset, leaderEpoch, metadata };
+      partitions: ones.map(({ partition, offset, metadata = "" }) => {
+        // A caller's epoch may be another offset's or cluster's. Behind too late a one, Kafka's clients do not commit or read.
+        return { partition, offset, leaderEpoch: -1, metadata };
       }),
     }),
   );

@@ -457,6 +457,12 @@ describe("offsets without membership", () => {
     await commit(0, 2);
   });
 
+  test("lose their leader epoch, which may be that of another offset or cluster", async () => {
+    await ask("offsets", { offsets: [{ ...place(0), offset: 1, leaderEpoch: 7 }] });
+    const { json } = await node.ask("GET /v1/groups/billing/offsets");
+    expect(json.items).toMatchObject([{ offset: 1, leaderEpoch: -1 }]);
+  });
+
   test("are refused beyond the log and the topic", async () => {
     expect(await commit(0, 4)).toMatchObject({ code: "offset_out_of_range" });
     expect((await commit(2, 0)).code).toBe("unknown_topic_or_partition");
