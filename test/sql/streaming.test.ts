@@ -570,3 +570,19 @@ test.each(["m", "STRUCT(s := ARRAY[MAP('k' := m)])"])(
     expect(rows(sandbox)).toContain("[2] [2]");
   },
 );
+
+const hourly = (more: string): string =>
+  `SELECT id, COUNT(*) AS n FROM payments WINDOW TUMBLING (SIZE 1 HOUR${more}) GROUP BY id`;
+
+test.each([
+  ["SELECT id, n FROM kept", 5],
+  [`SELECT b.n FROM (${hourly("")}) a RIGHT JOIN kept b ON a.id = b.id`, 5],
+  [hourly(""), 2],
+])("of a window a day for five days, %s keeps %d", async (select, count) => {
+  const sandbox = await shopWith(`
+    CREATE TABLE kept AS ${hourly(", RETENTION 30 DAYS")};
+    CREATE VIEW out AS ${select};`);
+  for (let day = 0; day < 5; day++)
+    await sandbox.write([record("payments", 1, { paid: 1 }, day * 86_400_000)]);
+  expect(sandbox.views.get("OUT")?.size).toBe(count);
+});

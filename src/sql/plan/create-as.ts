@@ -24,7 +24,7 @@ import { invalid, readProperties, setting, startOf, type With } from "./properti
 import { checkName, checkUpgrade, inheritance, replacedQuery } from "./replace.ts";
 import { topicResult, viewResult, type Result } from "./result.ts";
 import { analyse, type Dialect, type Output } from "./select.ts";
-import { readsOf, sourcesOf, stepsOf, type Step } from "./steps.ts";
+import { inputsOf, readsOf, sourcesOf, type Step } from "./steps.ts";
 import {
   checkStorage,
   formatOf,
@@ -136,19 +136,21 @@ function viewOf(source: Source, { indexes }: CreateAs, step: Step): SourceView |
   const unknown = indexes.flat().find((name) => !names.includes(name));
   if (unknown !== undefined)
     fail("unknown_column", `INDEX names ${printName(unknown)}, which is not among the columns`);
-  if (source.window === undefined) return { indexes };
-  const windows = stepsOf(step)
-    .map((each) => (each.kind === "aggregate" ? each.windows : undefined))
-    .find(Boolean);
+  return source.window ? { indexes, retentionMs: retentionOf(step) } : { indexes };
+}
+
+/** How long past its end a window's row is kept: no shorter than by any input whose windows it has. */
+function retentionOf(step: Step): number {
+  if (step.kind === "read") return Math.max(dayMs, step.source.view?.retentionMs ?? 0);
+  if (step.kind !== "aggregate" || step.windows === undefined)
+    return Math.max(...inputsOf(step).map(retentionOf));
+  const { windows } = step;
   const retentionMs =
-    windows?.retentionMs === undefined
-      ? Math.max(dayMs, windows?.graceMs ?? 0)
+    windows.retentionMs === undefined
+      ? Math.max(dayMs, windows.graceMs)
       : windows.retentionMs - spanOf(windows);
   // A session takes records until a gap after its end.
-  return {
-    indexes,
-    retentionMs: retentionMs + (windows?.kind === "session" ? windows.gapMs + 1 : 0),
-  };
+  return retentionMs + (windows.kind === "session" ? windows.gapMs + 1 : 0);
 }
 
 type Needs = Pick<ChangePlan, "createTopics" | "registerSchemas">;
