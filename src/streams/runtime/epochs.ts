@@ -155,7 +155,7 @@ export class Epochs {
         const stop = this.#process(record);
         if (stop !== undefined) return { count, last, stop };
       }
-      partition.take();
+      partition.take(now);
       if (!this.#marks?.isBetweenShards(record)) this.#lastInputAt = null;
       [count, last] = [count + 1, record];
     }

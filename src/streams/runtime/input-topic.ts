@@ -70,7 +70,9 @@ export class InputPartition {
     return this.head?.offset ?? this.readOffset;
   }
 
-  take(): void {
+  /** `now`: monotonic ms. It was not read while it had a queue, so that time was no silence. */
+  take(now: number): void {
+    this.quietSince = Math.max(this.quietSince, now);
     this.time = Math.max(this.time, this.head!.time);
     this.#taken += 1;
     if (this.#taken === this.#queue.length) [this.#queue, this.#taken] = [[], 0];
@@ -331,8 +333,9 @@ export class InputTopic {
       }
       [one.readOffset, one.endOffset] = [nextOffset, lastStableOffset];
       one.endSeenTick = nextOffset < lastStableOffset ? -1 : Math.max(askedTick, one.endSeenTick);
-      if (one.endSeenTick >= 0)
-        one.quietSince = Math.min(one.quietSince, this.#around.world.monotonic());
+      // A transaction that is open here may show in other partitions already, and would make its own records late.
+      if (nextOffset < highWatermark) one.quietSince = Infinity;
+      else one.quietSince = Math.min(one.quietSince, this.#around.world.monotonic());
     }
   }
 

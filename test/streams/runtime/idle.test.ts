@@ -1,0 +1,53 @@
+import { expect, test } from "bun:test";
+import type { Client } from "../../../edge/client/client.ts";
+import { Graph } from "../../../src/dataflow/graph.ts";
+import { Inputs } from "../../../src/streams/runtime/inputs.ts";
+import { systemWorld } from "../../../src/world.ts";
+
+/** The inputs of one partition, whose reads the test answers, all at the monotonic time 0. */
+async function scripted() {
+  let read = Promise.withResolvers<object>();
+  const stop = new AbortController();
+  const client = {
+    admin: { describeTopic: () => ({ topicId: crypto.randomUUID(), partitions: 1 }) },
+    read: () => (read = Promise.withResolvers()).promise,
+  };
+  const inputs = new Inputs({
+    client: client as unknown as Client,
+    world: { ...systemWorld, monotonic: () => 0 },
+    signal: stop.signal,
+    warn: () => undefined,
+    graph: new Graph(),
+    topics: ["in"],
+    timedTopics: ["in"],
+    positions: {},
+    from: () => "earliest",
+    shard: 0,
+    shards: 1,
+  });
+  await inputs.open();
+  const answer = (bounds: object, records: object[] = []): Promise<void> => {
+    const changed = inputs.changed(60_000, stop.signal);
+    read.resolve({ records, partitions: [{ partition: 0, ...bounds }] });
+    return changed;
+  };
+  return { inputs, answer, [Symbol.dispose]: () => (stop.abort(), read.resolve({})) };
+}
+
+test("a partition is not idle while a transaction is open in it", async () => {
+  using one = await scripted();
+  await one.answer({ nextOffset: 0, highWatermark: 0 });
+  expect(one.inputs.mark(5_000).isIdle).toBe(true);
+  await one.answer({ nextOffset: 0, highWatermark: 3, lastStableOffset: 0 });
+  expect(one.inputs.mark(5_000).isIdle).toBe(false);
+  await one.answer({ nextOffset: 4, highWatermark: 4 });
+  expect(one.inputs.mark(5_000).isIdle).toBe(true);
+});
+
+test("the time that a partition's records waited in its queue does not make it idle", async () => {
+  using one = await scripted();
+  const record = { partition: 0, offset: 0, timestamp: 7, headers: [], toJSON: () => ({}) };
+  await one.answer({ nextOffset: 1, highWatermark: 1 }, [record]);
+  one.inputs.peek()!.take(5_000);
+  expect([5_000, 6_000].map((now) => one.inputs.mark(now).isIdle)).toEqual([false, true]);
+});
