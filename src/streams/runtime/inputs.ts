@@ -54,6 +54,8 @@ export class Inputs {
   readonly #bell: Bell;
   #failure: { readonly error: unknown } | null = null;
   #isHeldUp = false;
+  /** When input came after all were idle; monotonic ms. null: all were idle at the last mark. */
+  #wokeAt: number | null = -Infinity;
 
   constructor(options: InputsOptions) {
     const { client, world, signal, warn } = options;
@@ -124,9 +126,15 @@ export class Inputs {
       for (const { head, time, quietSince } of partitions)
         marks.push({
           time: Math.max(time, head?.time ?? -1),
-          isIdle: head === undefined && now - quietSince >= idleMs,
+          isIdle:
+            head === undefined && now - Math.max(quietSince, this.#wokeAt ?? -Infinity) >= idleMs,
         });
-    return lowestOf(marks);
+    const mark = lowestOf(marks);
+    if (mark.isIdle) this.#wokeAt = null;
+    if (mark.isIdle || this.#wokeAt !== null) return mark;
+    // One write reaches its partitions one after another: the first would make the records of the others late.
+    this.#wokeAt = now;
+    return this.mark(now);
   }
 
   #waitsFor(one: InputPartition, doubtTick: number): boolean {

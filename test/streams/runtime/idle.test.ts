@@ -4,12 +4,15 @@ import { Graph } from "../../../src/dataflow/graph.ts";
 import { Inputs } from "../../../src/streams/runtime/inputs.ts";
 import { systemWorld } from "../../../src/world.ts";
 
-/** The inputs of one partition, whose reads the test answers, all at the monotonic time 0. */
+const record = { partition: 0, offset: 0, timestamp: 7, headers: [], toJSON: () => ({}) };
+const empty = { partition: 1, nextOffset: 0, highWatermark: 0 };
+
+/** The inputs of a topic: the test answers for its first partition, all at the monotonic time 0. The second is empty. */
 async function scripted() {
   let read = Promise.withResolvers<object>();
   const stop = new AbortController();
   const client = {
-    admin: { describeTopic: () => ({ topicId: crypto.randomUUID(), partitions: 1 }) },
+    admin: { describeTopic: () => ({ topicId: crypto.randomUUID(), partitions: 2 }) },
     read: () => (read = Promise.withResolvers()).promise,
   };
   const inputs = new Inputs({
@@ -28,7 +31,7 @@ async function scripted() {
   await inputs.open();
   const answer = (bounds: object, records: object[] = []): Promise<void> => {
     const changed = inputs.changed(60_000, stop.signal);
-    read.resolve({ records, partitions: [{ partition: 0, ...bounds }] });
+    read.resolve({ records, partitions: [{ partition: 0, ...bounds }, empty] });
     return changed;
   };
   return { inputs, answer, [Symbol.dispose]: () => (stop.abort(), read.resolve({})) };
@@ -41,13 +44,20 @@ test("a partition is not idle while a transaction is open in it", async () => {
   await one.answer({ nextOffset: 0, highWatermark: 3, lastStableOffset: 0 });
   expect(one.inputs.mark(5_000).isIdle).toBe(false);
   await one.answer({ nextOffset: 4, highWatermark: 4 });
-  expect(one.inputs.mark(5_000).isIdle).toBe(true);
+  expect(one.inputs.mark(6_000).isIdle).toBe(true);
 });
 
 test("the time that a partition's records waited in its queue does not make it idle", async () => {
   using one = await scripted();
-  const record = { partition: 0, offset: 0, timestamp: 7, headers: [], toJSON: () => ({}) };
   await one.answer({ nextOffset: 1, highWatermark: 1 }, [record]);
   one.inputs.peek()!.take(5_000);
   expect([5_000, 6_000].map((now) => one.inputs.mark(now).isIdle)).toEqual([false, true]);
+});
+
+test("after a pause, the first partition of a write waits a second for the others", async () => {
+  using one = await scripted();
+  await one.answer({ nextOffset: 0, highWatermark: 0 });
+  expect(one.inputs.mark(5_000).isIdle).toBe(true);
+  await one.answer({ nextOffset: 1, highWatermark: 1 }, [record]);
+  expect([5_000, 5_999, 6_000].map((now) => one.inputs.mark(now).time)).toEqual([-1, -1, 7]);
 });
