@@ -2,7 +2,7 @@
 // queue: a slow reader gets each row as it is now, and any node can go on from another's offsets.
 
 import { hexIfText, type Connection, type SqlValue } from "../journal/sqlite.ts";
-import type { ViewTable } from "./table.ts";
+import { rowBytesText, type ViewTable } from "./table.ts";
 
 export interface Changed {
   readonly offset: number;
@@ -34,27 +34,38 @@ export function changesIn(
 ): { changes: Changed[]; next: number } {
   const { shard, from, end } = span;
   const place = "WHERE _shard = ? AND _offset >= ? ORDER BY _offset LIMIT ?";
-  const sizes = db.all(
-    `SELECT CAST(_offset AS INTEGER), octet_length(_row) FROM ${table} ${place}`,
-    [shard, from, pieceRows + 1],
-  ) as number[][];
-  const gone = db.all(`SELECT ${offsetAndKey} FROM ${table}_gone ${place}`, [
-    shard,
-    Math.max(from, span.goneFrom),
-    pieceRows + 1,
-  ]);
-  let [count, bytes] = [0, 0];
-  while (count < Math.min(sizes.length, pieceRows) && bytes < pieceBytes)
-    bytes += sizes[count++][1];
-  const next = Math.min(sizes[count]?.[0] ?? end, Number(gone[pieceRows]?.[0] ?? end));
-  const cells = ["_row", ...columns.map(({ column }) => column)].map(hexIfText).join();
+  const goneFrom = Math.max(from, span.goneFrom);
+  const names = columns.map(({ column }) => column);
+  const pieceOf = (source: string, first: number, size: string) => {
+    const sizes = db.all(`SELECT CAST(_offset AS INTEGER), ${size} FROM ${source} ${place}`, [
+      shard,
+      first,
+      pieceRows + 1,
+    ]) as number[][];
+    let [count, bytes] = [0, 0];
+    while (count < Math.min(sizes.length, pieceRows) && bytes < pieceBytes)
+      bytes += sizes[count++][1];
+    return { count, next: sizes[count]?.[0] ?? end };
+  };
+  const set = pieceOf(table, from, `max(octet_length(_key), ${rowBytesText(names)})`);
+  const deleted = pieceOf(`${table}_gone`, goneFrom, "octet_length(_key)");
+  const next = Math.min(set.next, deleted.next);
+  const cells = ["_row", ...names].map(hexIfText).join();
   const rows =
-    count === 0
+    set.count === 0
       ? []
       : db.allExact(`SELECT ${offsetAndKey}, ${cells} FROM ${table} ${place}`, [
           shard,
           from,
-          count,
+          set.count,
+        ]);
+  const gone =
+    deleted.count === 0
+      ? []
+      : db.all(`SELECT ${offsetAndKey} FROM ${table}_gone ${place}`, [
+          shard,
+          goneFrom,
+          deleted.count,
         ]);
   const changes = [...rows.map((row) => db.decode(row)), ...gone]
     .filter(([offset]) => Number(offset) < next)

@@ -44,3 +44,14 @@ export const viewTopicPrefix = "view.";
 
 /** Of an answer for which no limit was given. */
 export const usualRowsMax = 1_000;
+
+/** SQL for the size of a row's JSON or of these cells together, whichever is more: forged cells need not be in the JSON. */
+export const rowBytesText = (columns: readonly string[]): string =>
+  `max(octet_length(_row), ${sumText(columns)})`;
+
+/** By halves, for SQLite bounds the depth of an expression. */
+function sumText(columns: readonly string[]): string {
+  if (columns.length <= 1) return `ifnull(octet_length(${columns[0] ?? "NULL"}), 0)`;
+  const half = columns.length >> 1;
+  return `(${sumText(columns.slice(0, half))} + ${sumText(columns.slice(half))})`;
+}

@@ -49,6 +49,8 @@ export class RowTail implements Tail {
   #offsets: number[] = [];
   #goneFrom: readonly number[] = [];
   #isNew = true;
+  /** The next event begins behind it, for a busy shard could fill them all. */
+  #lastShard = -1;
   /** The rows that the filter let through, to say nothing of all others; null: not known. */
   #shown: Set<string> | null = null;
   #shownBytes = 0;
@@ -119,9 +121,11 @@ export class RowTail implements Tail {
   #readOn(view: HeldView): TailEvent["rows"] {
     const rows = [];
     const room = { ...eventMax };
-    for (const [shard, end] of view.follower.copy.offsets.entries()) {
+    const ends = [...view.follower.copy.offsets.entries()];
+    for (const [shard, end] of [...ends.splice(this.#lastShard + 1), ...ends]) {
       const [from, goneFrom] = [this.#offsets[shard], this.#goneFrom[shard]];
-      if (from >= end || room.changes <= 0 || room.chars <= 0) continue;
+      if (from >= end || Math.min(room.changes, room.chars, room.filterMs) <= 0) continue;
+      this.#lastShard = shard;
       const { changes, next } = changesIn(view.db, view, { shard, from, goneFrom, end });
       const matches = changes.length === 0 ? undefined : this.#filter?.(view);
       for (const { offset, key, json, cells } of changes) {

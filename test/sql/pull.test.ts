@@ -294,12 +294,12 @@ test("an index holds a column once, however often it is named", () => {
   expect(view.indexes).toEqual([["A"], ["B", "A"]]);
 });
 
-test("a forged column without a type is a STRING, and a glance does not read its large cell", async () => {
-  const columns = [{ name: "A", key: false }] as never;
-  const cells = ["a".repeat(20_000)];
+test("a forged column without a type is a STRING, and a glance does not read cells that are large together", async () => {
+  const columns = ["A", "B"].map((name) => ({ name, key: false })) as never;
+  const cells = ["a".repeat(10_000), "b".repeat(10_000)];
   const table = file.addStored({ name: "LARGE", columns, indexes: [] }, [{ json: "{}", cells }]);
   const scanner = new Scanner();
-  const rows = scanner.glance({ table, columns: [0], bounds: [], order: "any", expected: 1 });
+  const rows = scanner.glance({ table, columns: [0, 1], bounds: [], order: "any", expected: 1 });
   expect(() => [...rows]).toThrow(TooMuch);
   scanner.close();
   expect(await rowsOf("SELECT * FROM large")).toEqual([cells]);

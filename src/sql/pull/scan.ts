@@ -11,7 +11,7 @@ import {
   type SqlRow,
   type SqlValue,
 } from "../../journal/sqlite.ts";
-import type { ViewTable } from "../../views/table.ts";
+import { rowBytesText, type ViewTable } from "../../views/table.ts";
 
 /** Columns are places in the table's list; -1 is the row's JSON. "=" with several cells is IN. */
 export interface Bound {
@@ -70,17 +70,18 @@ export class Scanner {
   *glance(scan: Scan): Generator<SqlRow> {
     const { table } = scan;
     const { bounds, order, isSorted } = accessOf(scan);
-    // A forged cell may be larger than its row's JSON.
-    const isOver = (at: number): string =>
-      `octet_length(${at < 0 ? "_row" : table.columns[at].column}) > ${glanceRowBytesMax}`;
-    const isLarge = `1 IN (${[-1, ...scan.columns].map(isOver).join()})`;
-    const cells = scan.columns
-      .map((at) => `, iif(${isOver(-1)} OR ${isOver(at)}, NULL, ${hexIfText(cellText(table, at))})`)
-      .join("");
-    const rows = `${table.table} ${whereText(table, bounds)}`;
+    const bytes = rowBytesText(
+      scan.columns.filter((at) => at >= 0).map((at) => table.columns[at].column),
+    );
+    const cells = ["t.rowid", ...scan.columns.map((at) => hexIfText(cellText(table, at)))]
+      .map((cell) => `iif(small, ${cell}, NULL)`)
+      .join();
+    // The join measures each row once for all its cells.
+    const select = `SELECT ${cells} FROM ${table.table} AS t LEFT JOIN (SELECT 1 AS small) ON ${bytes} <= ${glanceRowBytesMax}`;
+    const where = whereText(table, bounds);
     const text = isSorted
-      ? `SELECT iif(${isLarge}, NULL, rowid)${cells} FROM ${rows} ${orderText(table, order)} LIMIT ?`
-      : `SELECT iif(${isLarge}, NULL, rowid)${cells} FROM ${table.table} WHERE rowid IN (SELECT rowid FROM ${rows} LIMIT ?) ${orderText(table, order)}`;
+      ? `${select} ${where} ${orderText(table, order)} LIMIT ?`
+      : `${select} WHERE t.rowid IN (SELECT rowid FROM ${table.table} ${where} LIMIT ?) ${orderText(table, order)}`;
     let taken = 0;
     for (const limit of new Set([
       isSorted ? Math.min(scan.expected, glanceRowsMax) : glanceRowsMax,

@@ -3,6 +3,7 @@ import * as fc from "fast-check";
 import { pack } from "msgpackr";
 import { openSqlite } from "../../../src/journal/sqlite.ts";
 import { viewRecord } from "../../../src/streams/runtime/view-row.ts";
+import { changesIn } from "../../../src/views/changes.ts";
 import { Copy, readViewRecord } from "../../../src/views/copy.ts";
 import { membersOf } from "../../../src/views/row-members.ts";
 import { columnsMax, ViewRows } from "../../../src/views/rows.ts";
@@ -96,6 +97,46 @@ test.each([
   db.close();
   expect(events.map(({ length }) => length)).toEqual([...counts]);
   expect(new Set(events.flat()).size).toBe(9);
+});
+
+test.each([
+  ["keys", 200_000, { json: "{}" }],
+  ["deleted keys", 200_000, null],
+  ["cells", 1, { json: "{}", cells: Array<string>(columnsMax).fill("a".repeat(400)) }],
+])("a piece of changes is bounded by its %s too", (_name, keyBytes, row) => {
+  const db = openSqlite(":memory:", "rw");
+  const columns = Array.from({ length: columnsMax }, (_, at) => ({
+    name: `C${at}`,
+    type: "text" as const,
+    key: false,
+  }));
+  const table = ViewRows.create(db, "v", { name: "v", indexes: [], columns });
+  for (let offset = 0; offset < 5; offset++)
+    table.apply({ key: new Uint8Array(keyBytes).fill(offset), row, shard: 0, offset });
+  const pieces = [0, 3].map((from) =>
+    changesIn(db, table.shape as HeldView, { shard: 0, from, goneFrom: 0, end: 5 }),
+  );
+  db.close();
+  expect(pieces.map(({ changes, next }) => `${changes.length} to ${next}`)).toEqual([
+    "3 to 3",
+    "2 to 5",
+  ]);
+});
+
+test("a shard that fills each event of a tail does not keep the others out", () => {
+  const db = openSqlite(":memory:", "rw");
+  const table = ViewRows.create(db, "v", { name: "v", indexes: [], columns: [] });
+  const world = new VirtualWorld();
+  const tail = new RowTail({ world, filter: () => () => (world.advance(30), true) });
+  const shown = [0, 1, 2, 3].flatMap((offset) => {
+    for (const shard of [0, 1])
+      table.apply({ key: Uint8Array.of(shard), row: { json: `${shard}` }, shard, offset });
+    const copy = { offsets: [offset + 1, offset + 1] };
+    const view = { ...table.shape, db, build: "1", follower: { copy } };
+    return tail.next(view as unknown as HeldView, 0)!.rows.map(({ json }) => json);
+  });
+  db.close();
+  expect(shown).toEqual(["0", "1", "0", "1"]);
 });
 
 test("the ends of all shards are bounded together", () => {
