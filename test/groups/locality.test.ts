@@ -72,7 +72,10 @@ test("a group follows replicas that have moved at the second sweep", () => {
   expect([ofEuAfter(10_000), ofEuAfter(10_000)]).toEqual([[1], [0]]);
 });
 
-test("members that each name a rack of their own are not compared pair by pair", () => {
+test.each<[string, number, (partition: number) => number[]]>([
+  ["members that each name a rack of their own", 200, (p) => [p % 3]],
+  ["partitions in many sets of regions", 23, (p) => [p % 5, 5 + (p % 7), 12 + (p % 11)]],
+])("%s are not compared pair by pair", (_name, racks, racksOf) => {
   let looks = 0;
   const members = Array.from({ length: 200 }, (_, at) => ({
     memberId: `m${at}`,
@@ -81,9 +84,9 @@ test("members that each name a rack of their own are not compared pair by pair",
     had: new Map(),
     get region() {
       looks += 1;
-      return `rack${at}`;
+      return `rack${at % racks}`;
     },
   }));
-  uniform(members, new Map([["t", 600]]), (_, partition) => [`rack${partition % 3}`]);
+  uniform(members, new Map([["t", 600]]), (_, p) => racksOf(p).map((at) => `rack${at}`));
   expect(looks).toBeLessThan(20_000);
 });

@@ -85,42 +85,55 @@ function slotsOf(
   return [...kept, ...moving, ...blanks];
 }
 
-/** One pass over all pairs of kinds of slots; whether anything was exchanged. */
+/** One pass, in which each slot is exchanged at most once; whether any was. */
 function exchange(slots: readonly Slot[]): boolean {
-  // Clients name their own racks. All without a replica are of one kind, or the pairs would have no bound.
-  const served = new Set(slots.flatMap(({ partition }) => partition.regions));
-  const placeOf = ({ region }: Subscriber) => (served.has(region ?? "") ? region : "");
-  const kinds = [
-    ...Map.groupBy(
-      slots,
-      ({ member, partition }) =>
-        `${placeOf(member)} ${partition === blank} ${partition.regions.join()}`,
-    ).values(),
-  ];
+  const givers = slots.filter((slot) => atHome(slot, slot) === 0).reverse();
+  if (givers.every(({ partition }) => partition === blank)) return false;
+  const offers = offersOf(slots);
   const short = new Set(
     slots.filter(({ partition }) => partition === blank).map(({ member }) => member),
   );
-  let hasChanged = false;
-  for (const wanted of [2, 1])
-    for (const givers of kinds)
-      for (const takers of kinds)
-        for (let at = givers.length - 1; at >= 0 && takers.length > 0; at--) {
-          const [a, b] = [givers[at], takers.at(-1)!];
-          if (
-            a.partition === blank ||
-            atHome(a, b) + atHome(b, a) - atHome(a, a) - atHome(b, b) < wanted
-          )
-            break;
-          if (b.partition === blank) {
-            if (short.has(a.member)) continue;
-            short.add(a.member).delete(b.member);
-          }
-          [a.partition, b.partition] = [b.partition, a.partition];
-          givers.splice(at, 1);
-          takers.pop();
-          hasChanged = true;
-        }
-  return hasChanged;
+  const used = new Set<Slot>();
+  const lastWith = (offer: string): number => {
+    const places = offers.get(offer) ?? [];
+    while (places.length > 0 && used.has(slots[places.at(-1)!])) places.pop();
+    return places.at(-1) ?? -1;
+  };
+  for (const gain of [2, 1])
+    for (const a of givers) {
+      if (used.has(a)) continue;
+      const own = a.member.region ?? "";
+      const kinds = gain === 2 ? [`away ${own}`] : ["away", `home ${own}`];
+      if (gain === 1 && !short.has(a.member)) kinds.push("blank");
+      let last = -1;
+      for (const region of a.partition.regions)
+        for (const kind of kinds) last = Math.max(last, lastWith(`${region} ${kind}`));
+      if (last === -1) continue;
+      const b = slots[last];
+      if (b.partition === blank) short.add(a.member).delete(b.member);
+      [a.partition, b.partition] = [b.partition, a.partition];
+      used.add(a).add(b);
+    }
+  return used.size > 0;
+}
+
+/** Places in `slots`, ascending. "eu away": a member in eu holds a partition without a replica there; "eu away us": which has
+ *  one in us. Comparing kinds of slots pair by pair would take seconds with a dozen regions. */
+function offersOf(slots: readonly Slot[]): ReadonlyMap<string, number[]> {
+  // Clients name their own racks, which could read like an offer.
+  const served = new Set(slots.flatMap(({ partition }) => partition.regions));
+  const offers = new Map<string, number[]>();
+  for (const [place, slot] of slots.entries()) {
+    const { member, partition } = slot;
+    if (!served.has(member.region ?? "")) continue;
+    const where = atHome(slot, slot) === 1 ? "home" : "away";
+    const kind = `${member.region} ${partition === blank ? "blank" : where}`;
+    for (const offer of [kind, ...partition.regions.map((region) => `${kind} ${region}`)]) {
+      if (!offers.has(offer)) offers.set(offer, []);
+      offers.get(offer)!.push(place);
+    }
+  }
+  return offers;
 }
 
 const atHome = ({ member }: Slot, { partition }: Slot): number =>
