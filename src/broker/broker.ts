@@ -376,9 +376,10 @@ export interface TopicVerbs {
 
   describe(name: string): TopicDescription | Refusal;
   /** In order of partition. The value itself when this node leads all of them, else the leaders are asked (bounded;
-   *  what a leader does not tell comes from this node's own knowledge). */
+   *  what a leader does not tell comes from this node's own knowledge). `onNode`: only those with a replica there. */
   describePartitions(
     name: string,
+    onNode?: number,
   ): readonly PartitionDescription[] | Refusal | Promise<readonly PartitionDescription[] | Refusal>;
   /** Who leads each partition, by this node's own knowledge: nobody is waited for. Wakes only idle logs that lack a node.
    *  `connection`: of the client that is told; its first answer about a topic that was made anew has no epochs. */

@@ -187,11 +187,15 @@ export class Topic {
   }
 
   /** The value itself when every partition is led here. */
-  describePartitions(): readonly PartitionDescription[] | Promise<readonly PartitionDescription[]> {
-    const reports = reportsAwake(this.#logs, this.logIds());
-    return reports instanceof Promise
-      ? reports.then((told) => this.#described(told))
-      : this.#described(reports);
+  describePartitions(
+    onNode?: number,
+  ): readonly PartitionDescription[] | Promise<readonly PartitionDescription[]> {
+    const isWanted = (_: unknown, partition: number): boolean =>
+      onNode === undefined ||
+      this.#state.assignments[partition].some((one) => one.nodeId === onNode);
+    const describe = (told: PartitionReports) => this.#described(told).filter(isWanted);
+    const reports = reportsAwake(this.#logs, this.logIds().filter(isWanted));
+    return reports instanceof Promise ? reports.then(describe) : describe(reports);
   }
 
   /** Of a partition whose leader did not tell: what this node knows. */

@@ -36,7 +36,8 @@ export function topicVerbs(parts: BrokerParts): TopicVerbs {
       const topic = topics.byName(name);
       return topic === null ? unknownTopic(name) : topics.describe(topic);
     },
-    describePartitions: (name) => topics.byName(name)?.describePartitions() ?? unknownTopic(name),
+    describePartitions: (name, onNode) =>
+      topics.byName(name)?.describePartitions(onNode) ?? unknownTopic(name),
     isRecentlyMadeAnew: (name) => leaders.isRecentlyMadeAnew(name),
     wake(name) {
       const topic = topics.byName(name);

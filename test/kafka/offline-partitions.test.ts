@@ -314,3 +314,14 @@ test("moves of many topics wait for no other partition, and once for the control
   cluster.node(2).crash();
   expect(await move(many, [2, 1], 7)).toBeLessThan(4_000);
 }, 30_000);
+
+test("DescribeLogDirs waits for no partition that lies elsewhere", async () => {
+  const { cluster, world, services } = await atFirstNode({ advertise: gateway });
+  await cluster.until(services.broker.topics.create({ name: "u", replicas: [[3], [1]] }));
+  cluster.node(3).crash();
+  const began = world.monotonic();
+  const request = { topics: [{ topic: "u", partitions: [0, 1] }] };
+  const told = await cluster.until(ask(services, { name: "DescribeLogDirs", version: 1, request }));
+  expect(told).toMatchObject({ results: [{ topics: [{ partitions: [{ partitionIndex: 1 }] }] }] });
+  expect(world.monotonic() - began).toBeLessThan(1_000);
+}, 30_000);

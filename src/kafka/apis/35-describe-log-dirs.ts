@@ -56,11 +56,10 @@ interface Asked {
 }
 
 async function sizesOf({ topic, partitions }: Asked, { broker, addresses }: Services) {
-  const isHere = (replicas: readonly number[]): boolean =>
-    addresses.isGateway || replicas.includes(addresses.nodeId);
+  const onNode = addresses.isGateway ? undefined : addresses.nodeId;
   const wanted = partitions && new Set(partitions);
-  const found = await broker.topics.describePartitions(topic);
-  const here = "ok" in found ? [] : found.filter(({ replicas }) => isHere(replicas));
+  const found = await broker.topics.describePartitions(topic, onNode);
+  const here = "ok" in found ? [] : found;
   return {
     name: topic,
     partitions: here
