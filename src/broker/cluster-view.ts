@@ -15,6 +15,7 @@ import type { ReplicaHost } from "../consensus/replica.ts";
 import { doubted, refuse, type Done, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { majorityOf } from "../majority.ts";
+import { sleep, type World } from "../world.ts";
 import type { Assignments } from "./assignments.ts";
 import type {
   ClusterNode,
@@ -27,6 +28,7 @@ import type {
 } from "./broker.ts";
 import { membersOf } from "../partition/report.ts";
 import type { PartitionReports } from "./leader-reports.ts";
+import type { PartitionLog } from "./partition-log.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import { lags, seekLeader } from "./regions/regions.ts";
 import { describeControllerCall, verbs } from "./partition-verbs.ts";
@@ -37,6 +39,10 @@ import { unknownPartition, unknownTopic } from "./unknown-names.ts";
 const askMs = 3_000;
 /** ... and to hand over a leadership. */
 const transferMs = 10_000;
+
+/** The target of a transfer may just have started: how long its leader is asked again, and after what pause, ms. */
+const targetWaitMs = 3_000;
+const targetPauseMs = 200;
 
 /** Readers are sent to a replica that is no further behind, ms. */
 const freshMs = 1_000;
@@ -58,10 +64,11 @@ export interface ClusterQuery {
 }
 
 export interface ClusterViewParts {
+  readonly world: World;
   readonly controller: Controller;
   readonly topics: Topics;
   readonly logs: PartitionLogs;
-  readonly assignments: Pick<Assignments, "isInDoubt" | "nodesToAsk">;
+  readonly assignments: Pick<Assignments, "isInDoubt" | "nameOf" | "nodesToAsk">;
   readonly nodeId: number;
   /** replica.lag.time.max.ms. */
   readonly lagMsMax: number;
@@ -148,7 +155,7 @@ export class ClusterView {
     if (topic === null) return unknownTopic(of.topic);
     const log = topic.log(of.partition);
     if (log === null) return unknownPartition(of.topic, of.partition);
-    const moved = await log.atLeader(verbs.transfer, { toNode });
+    const moved = await this.#transferPartition(log, toNode);
     if (!moved.ok || order === "kept") return moved;
     const { controller } = this.#parts;
     const place = { topicId: topic.state.topicId, partition: of.partition };
@@ -230,6 +237,18 @@ export class ClusterView {
     if (here >= majority)
       return `the controller has no leader; an election is under way, or its leader is out of reach (no connection to node ${named})`;
     return `the controller has no leader: ${here} of its ${voters.length} voters can be reached, ${majority} are needed (no connection to node ${named})`;
+  }
+
+  async #transferPartition(log: PartitionLog, toNode: number): Promise<Done> {
+    const { world, assignments } = this.#parts;
+    const until = world.monotonic() + targetWaitMs;
+    for (;;) {
+      const moved = await log.atLeader(verbs.transfer, { toNode });
+      if (moved.ok || moved.members?.toNode === undefined) return moved;
+      if (world.monotonic() >= until)
+        return { ...moved, detail: moved.detail.replace(log.logId, assignments.nameOf(log.logId)) };
+      await sleep(world, targetPauseMs);
+    }
   }
 
   async #transferController(toNode: number): Promise<Done> {

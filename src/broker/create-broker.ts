@@ -340,9 +340,9 @@ async function build(needs: BuildNeeds): Promise<{
   const reachable = (other: number): boolean =>
     other === nodeId || (access !== null && access.reachable(other));
   const lagMsMax = settings.replicaLagMsMax;
-  const { host, assignments } = needs;
+  const { host } = needs;
   const seen = { controller, topics, logs, nodeId, lagMsMax, reachable, clock: host.clock };
-  const cluster = new ClusterView({ ...seen, assignments, trips: host, boots: host, health: host });
+  const cluster = new ClusterView({ ...needs, ...seen, trips: host, boots: host, health: host });
   const { calls } = access ?? { calls: alone };
   const stats = new Stats({ ...needs, ...seen, calls });
   const shutdown = new Shutdown();

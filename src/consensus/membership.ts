@@ -147,7 +147,7 @@ export class Membership {
     }
     if (this.#liveness?.canLead(toNode) === false) {
       const detail = `Cannot hand ${this.#logId} to node ${toNode}: it is not heard, or its disk or its lanes are stuck`;
-      return Promise.resolve(refuse("node_unreachable", detail));
+      return Promise.resolve(refuse("node_unreachable", detail, { members: { toNode } }));
     }
     node.transferLeader(to);
     return this.#untilLedBy(toNode);

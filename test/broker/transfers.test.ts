@@ -57,3 +57,23 @@ test.each([
   },
   30_000,
 );
+
+test("a transfer to a node that is down names it and delays no write; one that is starting is waited for", async () => {
+  const { cluster } = await written([5, 4, 3]);
+  const { world } = cluster;
+  const transfer = () => cluster.broker(4).cluster.transferLeadership(place, 3);
+  cluster.node(3).crash();
+  await world.run(3_000);
+  const [began, refused] = [world.monotonic(), transfer()];
+  await world.run(50);
+  must(await cluster.until(cluster.append(4, "t", ["b"])));
+  expect(world.monotonic() - began).toBeLessThan(100);
+  expect(await cluster.until(refused)).toMatchObject({
+    code: "node_unreachable",
+    detail: expect.stringContaining("t-0 to node 3"),
+  });
+  const early = transfer();
+  await world.run(200);
+  await cluster.until(cluster.node(3).start());
+  must(await cluster.until(early));
+}, 30_000);

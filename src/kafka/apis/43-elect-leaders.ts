@@ -81,7 +81,7 @@ async function elect(
   const [first] = known.replicas;
   if (known.leader === first)
     return { errorCode: errorCodes.electionNotNeeded, errorMessage: "The preferred replica leads" };
-  // A transfer would try for ten seconds.
+  // A transfer would try for seconds.
   if (!services.broker.cluster.reaches(first)) {
     const errorMessage = `Node ${first} does not answer`;
     return { errorCode: errorCodes.preferredLeaderNotAvailable, errorMessage };
