@@ -10,11 +10,13 @@
 import type { ServeOptions } from "../../edge/serve.ts";
 import type { Store } from "../journal/store.ts";
 import type { Transport, TransportEvents } from "../transport/transport.ts";
-import type { World } from "../world.ts";
+import type { Timer, World } from "../world.ts";
 
 export class Life {
   #state: "running" | "paused" | "dead" = "running";
   readonly #held: (() => void)[] = [];
+  /** Those that are still to come. One would keep the whole node in memory for minutes after its end. */
+  readonly #timers = new Set<Timer>();
 
   get isDead(): boolean {
     return this.#state === "dead";
@@ -34,6 +36,24 @@ export class Life {
   end(): void {
     this.#state = "dead";
     this.#held.length = 0;
+    for (const timer of this.#timers) timer.cancel();
+    this.#timers.clear();
+  }
+
+  setTimer(world: World, delayMs: number, fn: () => void): Timer {
+    if (this.isDead) return { cancel: () => undefined };
+    const timer = world.setTimer(delayMs, () =>
+      this.run(() => {
+        if (this.#timers.delete(timer)) fn();
+      }),
+    );
+    this.#timers.add(timer);
+    return {
+      cancel: () => {
+        this.#timers.delete(timer);
+        timer.cancel();
+      },
+    };
   }
 
   run(work: () => void): void {
@@ -65,20 +85,7 @@ export function worldOf(life: Life, world: World): World {
     uptime: () => world.uptime(),
     random: () => world.random(),
     randomBytes: (length) => world.randomBytes(length),
-    setTimer(delayMs, fn) {
-      let cancelled = false;
-      const timer = world.setTimer(delayMs, () =>
-        life.run(() => {
-          if (!cancelled) fn();
-        }),
-      );
-      return {
-        cancel() {
-          cancelled = true;
-          timer.cancel();
-        },
-      };
-    },
+    setTimer: (delayMs, fn) => life.setTimer(world, delayMs, fn),
     defer: (fn) => world.defer(() => life.run(fn)),
   };
 }
