@@ -5,8 +5,8 @@
 // and what came last. crash() gives what a start would see. Left to others: when to break what.
 
 import { Fault } from "../../src/errors.ts";
-import { openSqlite } from "../../src/journal/sqlite.ts";
-import { catalogueOf } from "../../src/journal/catalogue.ts";
+import { openSqlite, type Connection } from "../../src/journal/sqlite.ts";
+import { Catalogue, catalogueOf } from "../../src/journal/catalogue.ts";
 import type { FlatFile } from "../../src/journal/flat-file.ts";
 import { MemoryFiles } from "./memory-files.ts";
 import { SegmentKeeper, type JobKind } from "../../src/journal/segment-keeper.ts";
@@ -47,7 +47,7 @@ export class SimulatedSegments extends SegmentStore {
   readonly files: MemoryFiles;
   readonly #options: SimulatedSegmentsOptions;
   /** From one opening to the next: what an owner that is gone had begun never goes on. */
-  #life: ReturnType<typeof lifeOver>;
+  #life: ReturnType<typeof lifeOver> | null = null;
   readonly #faults: {
     readonly verb: SegmentVerb;
     readonly code: "storage_full" | "storage_failed";
@@ -56,12 +56,11 @@ export class SimulatedSegments extends SegmentStore {
 
   constructor(options: SimulatedSegmentsOptions) {
     super({
-      keeper: () => this.#port(this.#life.keeper),
-      reader: () => this.#port(this.#life.reading),
+      keeper: () => this.#port(this.#begun().keeper),
+      reader: () => this.#port(this.#begun().reading),
     });
     this.#options = options;
     this.files = options.files ?? new MemoryFiles();
-    this.#life = lifeOver(this.files, options);
   }
 
   /** The next call of this verb rejects, after what it did so far was undone. */
@@ -72,15 +71,24 @@ export class SimulatedSegments extends SegmentStore {
   /** Ends these segments, whose calls never settle, and gives the files as a start would find them. */
   crash(): MemoryFiles {
     this.#ended = true;
+    this.#endLife();
     return this.files;
   }
 
   /** May be called again when its owner has closed it or was killed: the files are what they were. */
   override open(logs: readonly LivingLog[]): Promise<SegmentsFound> {
     void this.close();
-    this.#life.catalogue.close();
-    this.#life = lifeOver(this.files, this.#options);
+    this.#endLife();
     return super.open(logs);
+  }
+
+  #begun(): ReturnType<typeof lifeOver> {
+    return (this.#life ??= lifeOver(this.files, this.#options));
+  }
+
+  #endLife(): void {
+    if (this.#life !== null) spareDatabases.push(this.#life.db);
+    this.#life = null;
   }
 
   #port<V extends object>(verbs: V): Port<V> {
@@ -99,8 +107,19 @@ export class SimulatedSegments extends SegmentStore {
   }
 }
 
+/** Of lives that have ended. A new schema and new statements cost more than all the rest of a start. */
+const spareDatabases: Connection[] = [];
+
 function lifeOver(files: MemoryFiles, options: SimulatedSegmentsOptions) {
-  const catalogue = catalogueOf(openSqlite(":memory:", "rw"));
+  const spare = spareDatabases.pop();
+  const db = spare ?? openSqlite(":memory:", "rw");
+  const catalogue = spare === undefined ? catalogueOf(db) : emptied(db);
   const keeper = new SegmentKeeper({ ...options, files, catalogue });
-  return { catalogue, keeper, reading: new SegmentReading(files, catalogue) };
+  return { db, keeper, reading: new SegmentReading(files, catalogue) };
+}
+
+function emptied(db: Connection): Catalogue {
+  for (const [table] of db.all("SELECT name FROM sqlite_schema WHERE type = 'table'"))
+    db.run(`DELETE FROM ${String(table)}`, []);
+  return new Catalogue(db);
 }
