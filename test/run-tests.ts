@@ -17,11 +17,15 @@ const timeout = "--timeout=60000";
 const concurrency = "--max-concurrency=3";
 /** A process keeps its modules from file to file: loading and compiling them anew costs more than most files' tests. */
 const parallel = [`--parallel=${Math.min(availableParallelism(), 8)}`, "--no-isolate"];
+/** Little code stays hot for long here: at the usual 64,000 the last compiler takes more CPU than it saves. */
+const compiler = { BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000" };
+const preload = "--preload=./test/short-lives.ts";
 
 const child = Bun.spawn(
-  [process.execPath, "test", timeout, concurrency, ...parallel, ...process.argv.slice(2)],
+  [process.execPath, "test", timeout, concurrency, preload, ...parallel, ...process.argv.slice(2)],
   {
     cwd: `${import.meta.dir}/..`,
+    env: { ...compiler, ...process.env },
     stdin: "ignore",
     stdout: "inherit",
     stderr: "pipe",
