@@ -22,7 +22,7 @@ export async function inFolder<T>(use: (data: string) => Promise<T>): Promise<T>
 export const startEcho = (): Promise<NodeProcess> =>
   startNodeProcess({ data: tmpdir(), command: echoCommand });
 
-/** Spawn to the first 200 of /readyz, ms; the node runs on. Asked every 5 ms, so up to that much too long. */
+/** Spawn to the first 200 of /readyz, ms; the node runs on. Asked every 5 ms, or 25 after a refusal, so up to that much too long. */
 export async function timedStart(
   start: () => Promise<NodeProcess>,
 ): Promise<{ readonly node: NodeProcess; readonly ms: number }> {

@@ -105,7 +105,8 @@ async function untilReady(
     // Not any URL: a node that joins tells of others before it tells its own. A bench's server says nothing else.
     const url = /(?:\bURL +|"url":"|^)(https?:\/\/127\.0\.0\.1:\d+)/.exec(output())?.[1];
     if (url !== undefined && (await answers(url + path))) return url;
-    await new Promise((resolve) => setTimeout(resolve, 5));
+    // An answer costs a new node 2 ms of CPU.
+    await new Promise((resolve) => setTimeout(resolve, url === undefined ? 5 : 25));
   }
   const end = child.signalCode ?? child.exitCode;
   const what = end === null ? `did not become ready within ${readyMsMax} ms` : `ended with ${end}`;

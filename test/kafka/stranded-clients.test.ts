@@ -1,6 +1,6 @@
 // Clients of a node that runs, but hears no news of its cluster any more.
 
-import { expect, test } from "bun:test";
+import { expect, test as serial } from "bun:test";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { connect as connectSdk } from "../../edge/client/client.ts";
@@ -9,6 +9,9 @@ import { granted } from "../../src/errors.ts";
 import { startCluster } from "../../src/testing/index.ts";
 import { until } from "../node/cluster-processes.ts";
 import { WireClient } from "./wire-client.ts";
+
+/** Each has its own cluster, and a search in vain waits for ten seconds. */
+const test = serial.concurrent;
 
 const metadata = { name: "Metadata", version: 1, body: { topics: [{ name: "t" }] } };
 
