@@ -9,6 +9,7 @@ import { crc32c } from "../bytes/crc32c.ts";
 import { joinBytes } from "../bytes/join.ts";
 import { offsetsPassedOver } from "../cluster/sole-survivor.ts";
 import { Fault } from "../errors.ts";
+import { portions } from "../portions.ts";
 import { baseOffsetAt, nextOffsetAt } from "../records/batch-layout.ts";
 import { schemasTopic } from "../registry/topic.ts";
 import { isCredential, needsAuth } from "./access.ts";
@@ -167,8 +168,9 @@ export async function restore(parts: RestoreParts, plan: Plan): Promise<string[]
     return cluster.ask("open", { topic, bounds, takenAt: manifest.takenAt, oldest });
   });
   // Not earlier: a stream that has expired takes its topic with it.
-  for (const streams of portionsOf(plan.streams)) await cluster.ask("streams", { streams });
-  for (const streams of portionsOf(plan.s2Streams)) await cluster.ask("s2Streams", { streams });
+  for (const streams of portions(plan.streams, rowsMax)) await cluster.ask("streams", { streams });
+  for (const streams of portions(plan.s2Streams, rowsMax))
+    await cluster.ask("s2Streams", { streams });
   // Last: a rule may shut out this very command.
   if (wish.keepsIds && cluster.auth !== "off")
     await cluster.ask("audience", { audience: manifest.audience });
@@ -250,7 +252,7 @@ function groupsIn(
 }
 
 async function addGroup(cluster: Cluster, group: SavedGroup): Promise<void> {
-  const [first = [], ...others] = portionsOf(group.offsets);
+  const [first = [], ...others] = portions(group.offsets, rowsMax);
   await cluster.ask("group", { ...group, offsets: first });
   for (const offsets of others)
     await cluster.ask("group", { groupId: group.groupId, configs: [], offsets, startOffsets: [] });
@@ -262,7 +264,7 @@ async function addRows(
   how: { readonly isDryRun: boolean },
 ): Promise<string[]> {
   const added: string[] = [];
-  for (const some of portionsOf(rows))
+  for (const some of portions(rows, rowsMax))
     added.push(...(await cluster.ask("access", { rows: some, ...how })).added);
   return added;
 }
@@ -317,8 +319,4 @@ function* pagesOf(batches: readonly Uint8Array[]): Generator<readonly Uint8Array
     bytes += batch.length;
   }
   yield page;
-}
-
-function* portionsOf<T>(rows: readonly T[]): Generator<readonly T[]> {
-  for (let at = 0; at < rows.length; at += rowsMax) yield rows.slice(at, at + rowsMax);
 }

@@ -18,6 +18,7 @@ import { decodeCommand } from "../partition/entry-meta.ts";
 import { PartitionState } from "../partition/partition-state.ts";
 import { ownBytesOf } from "../partition/record-machine.ts";
 import { isLost, type TierObject } from "../partition/tier-manifest.ts";
+import { portions } from "../portions.ts";
 import { logIndex, offset, term } from "../quantities.ts";
 import { Buckets, type ListedObject } from "../tier/buckets.ts";
 import type { World } from "../world.ts";
@@ -140,10 +141,8 @@ function copyWith(
 
 async function describe(logId: string, listed: readonly ListedObject[], buckets: Buckets) {
   const objects: TierObject[] = [];
-  for (let at = 0; at < listed.length; at += readsAtOnce) {
-    const some = listed.slice(at, at + readsAtOnce);
+  for (const some of portions(listed, readsAtOnce))
     objects.push(...(await Promise.all(some.map((one) => buckets.describe(logId, one)))));
-  }
   return objects;
 }
 

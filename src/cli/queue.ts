@@ -2,6 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import { decoding } from "../../edge/client/reading.ts";
+import { portions } from "../portions.ts";
 import { Client, isObject, parseJson, segment } from "./client.ts";
 import type { Invocation, Run } from "./commands.ts";
 import { Failure } from "./failure.ts";
@@ -59,8 +60,8 @@ async function settle(call: Invocation, verb: string, how: object): Promise<numb
   const { options, terminal } = call;
   const leases = await leasesIn(call);
   const failed: Settled["failed"][number][] = [];
-  for (let at = 0; at < leases.length; at += leasesMax) {
-    const body = { leases: leases.slice(at, at + leasesMax), ...how };
+  for (const some of portions(leases, leasesMax)) {
+    const body = { leases: some, ...how };
     failed.push(...(await post<Settled>(call, verb, body)).failed);
   }
   const settled = leases.length - failed.length;

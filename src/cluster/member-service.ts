@@ -14,6 +14,7 @@
 // others: carrying the question (the transport's peer port), moving what there is (planner.ts, reconciler.ts).
 
 import { refuse, type Refusal } from "../errors.ts";
+import { portions } from "../portions.ts";
 import type { Peer } from "../transport/transport.ts";
 import type { World } from "../world.ts";
 import type { ClusterState, NodeState } from "./cluster-state.ts";
@@ -134,8 +135,7 @@ export class MemberService {
     const quarantined = isRepeated(former, request);
     const replicas = quarantined ? [] : soleReplicas(controller.state, nodeId);
     const commands = quarantined ? [] : replacements(controller.state, nodeId);
-    for (let at = 0; at < commands.length; at += replacedAtOnce) {
-      const page = commands.slice(at, at + replacedAtOnce);
+    for (const page of portions(commands, replacedAtOnce)) {
       const outcomes = await Promise.all(page.map((command) => controller.submit(command)));
       const refused = outcomes.find((outcome) => !outcome.ok);
       if (refused !== undefined && !refused.ok) return refused;

@@ -10,6 +10,7 @@ import { hasLostVote } from "../consensus/recollection.ts";
 import type { Replica, ReplicaHost } from "../consensus/replica.ts";
 import { Fault } from "../errors.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
+import { portions } from "../portions.ts";
 import { logIndex } from "../quantities.ts";
 import type { Controller } from "./controller.ts";
 import { askAtStart, type StartingNode } from "./older-metadata.ts";
@@ -95,8 +96,7 @@ export async function askForCopies(
   logIds: readonly string[],
 ): Promise<ReadonlyMap<string, PeerCopy> | null> {
   const copies = new Map<string, PeerCopy>();
-  for (let at = 0; at < logIds.length; at += logsMax) {
-    const head = logIds.slice(at, at + logsMax);
+  for (const head of portions(logIds, logsMax)) {
     const answer = await askAtStart<readonly PeerCopy[]>(node, { to, verb, head });
     if (answer === null) return null;
     for (const copy of answer) copies.set(copy.logId, copy);

@@ -13,6 +13,7 @@ import { configs, nodes, partitions, topics } from "../../drizzle/state/schema.t
 import { Fault } from "../errors.ts";
 import { migrate } from "../journal/schema.ts";
 import { openSqlite, sqliteUri } from "../journal/sqlite.ts";
+import { portions } from "../portions.ts";
 import type { NodeState, TopicState } from "./cluster-state.ts";
 import type { ModelUpdate } from "./read-model.ts";
 import { isInternalTopic } from "./topic-names.ts";
@@ -49,7 +50,8 @@ export class ReadModelStore {
       const emptied = update.topicIds === null ? [nodes, topics, partitions, configs] : [nodes];
       for (const table of emptied) await tx.delete(table);
       for (const topicId of update.topicIds ?? []) await deleteTopic(tx, topicId);
-      for (const rows of chunks(update.nodes.map(nodeRow))) await tx.insert(nodes).values(rows);
+      for (const rows of portions(update.nodes.map(nodeRow), rowsPerInsert))
+        await tx.insert(nodes).values(rows);
       await insertTopics(tx, update.topics);
     });
   }
@@ -78,10 +80,12 @@ async function deleteTopic(tx: Transaction, topicId: string): Promise<void> {
 }
 
 async function insertTopics(tx: Transaction, states: readonly TopicState[]): Promise<void> {
-  for (const rows of chunks(states.map(topicRow))) await tx.insert(topics).values(rows);
-  for (const rows of chunks(states.flatMap(partitionRows)))
+  for (const rows of portions(states.map(topicRow), rowsPerInsert))
+    await tx.insert(topics).values(rows);
+  for (const rows of portions(states.flatMap(partitionRows), rowsPerInsert))
     await tx.insert(partitions).values(rows);
-  for (const rows of chunks(states.flatMap(configRows))) await tx.insert(configs).values(rows);
+  for (const rows of portions(states.flatMap(configRows), rowsPerInsert))
+    await tx.insert(configs).values(rows);
 }
 
 function nodeRow(node: NodeState): typeof nodes.$inferInsert {
@@ -128,8 +132,4 @@ function configRows(topic: TopicState): (typeof configs.$inferInsert)[] {
     name,
     value,
   }));
-}
-
-function* chunks<T>(rows: readonly T[]): Generator<T[]> {
-  for (let at = 0; at < rows.length; at += rowsPerInsert) yield rows.slice(at, at + rowsPerInsert);
 }

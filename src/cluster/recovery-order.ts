@@ -10,6 +10,7 @@
 
 import { asSoleVoter } from "../consensus/configurations.ts";
 import type { ReplicaIdentity } from "../consensus/identity.ts";
+import { portions } from "../portions.ts";
 import { appendCommand, fillUpToState, makeSoleVoter, standAside } from "./sole-survivor.ts";
 import type { SavedStateOf } from "./sole-survivor.ts";
 import { granted } from "../errors.ts";
@@ -180,6 +181,5 @@ export async function replaceBeside(
 }
 
 async function inPages<T>(logs: readonly T[], work: (log: T) => Promise<void>): Promise<void> {
-  for (let at = 0; at < logs.length; at += partitionsAtOnce)
-    await Promise.all(logs.slice(at, at + partitionsAtOnce).map(work));
+  for (const some of portions(logs, partitionsAtOnce)) await Promise.all(some.map(work));
 }

@@ -8,6 +8,7 @@ import type { Action } from "../authorize.ts";
 import type { TextRecord } from "../broker/folded-log.ts";
 import { Fault } from "../errors.ts";
 import { checkShare } from "../fair-share.ts";
+import { portions } from "../portions.ts";
 import { callerFor } from "../security/owners.ts";
 import type { Security } from "../security/security.ts";
 import { sleep, within } from "../world.ts";
@@ -208,10 +209,8 @@ export class Subscriptions {
       return { ...link, tail: link.acked };
     };
     const tailed: TailedLink[] = [];
-    for (let at = 0; at < links.length; at += askedAtOnce) {
-      const some = links.slice(at, at + askedAtOnce);
+    for (const some of portions(links, askedAtOnce))
       tailed.push(...(await Promise.all(some.map(withTail))));
-    }
     return tailed;
   }
 

@@ -7,12 +7,12 @@ import type { FetchResponse } from "../broker/broker.ts";
 import { waitingBatchesMax } from "../broker/fetch.ts";
 import { ReadLimit } from "../broker/read-limit.ts";
 import { limits } from "../limits.ts";
+import { portions } from "../portions.ts";
 import { nextOffsetAt } from "../records/batch-layout.ts";
 import { sleep } from "../world.ts";
 import type { Call } from "./api.ts";
 import { stepsPerTurn } from "./budget.ts";
 import { readPastEmpty, type Asked, type Fetched } from "./empty-batches.ts";
-import { portions } from "./request-lists.ts";
 import { entriesOf, type Listing, type Wait } from "./waiting-fetches.ts";
 
 type Partitions = FetchResponse["partitions"];

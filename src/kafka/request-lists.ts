@@ -10,12 +10,6 @@ export const shortList = { max: 1_000 } as const;
 /** ... and the members of one group, the partitions of one topic, the topics of one creation. */
 export const longList = { max: 10_000 } as const;
 
-/** The items in their order, `size` in each portion but the last. */
-export function portions<T>(items: readonly T[], size: number): readonly (readonly T[])[] {
-  const length = Math.ceil(items.length / size);
-  return Array.from({ length }, (_, at) => items.slice(at * size, (at + 1) * size));
-}
-
 /** The first item of each key, in their order. */
 export async function distinct<T>(
   items: readonly T[],

@@ -10,6 +10,7 @@ import type { TopicOwner } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, granted } from "../errors.ts";
 import type { Seal } from "../partition/seal.ts";
+import { portions } from "../portions.ts";
 import type { Security } from "../security/security.ts";
 import type { World } from "../world.ts";
 import type { Connect } from "./remote.ts";
@@ -33,8 +34,7 @@ const atOnce = 32;
 
 /** A few at a time, and no more once its reader stops. */
 export async function* inOrder<T, R>(items: readonly T[], work: (item: T) => Promise<R>) {
-  for (let at = 0; at < items.length; at += atOnce)
-    yield* await Promise.all(items.slice(at, at + atOnce).map(work));
+  for (const some of portions(items, atOnce)) yield* await Promise.all(some.map(work));
 }
 
 export const mapBounded = <T, R>(items: readonly T[], work: (item: T) => Promise<R>) =>

@@ -5,6 +5,7 @@
 
 import type { Broker } from "../broker/broker.ts";
 import { groupOverviews, type GroupOverview } from "../broker/group-overview.ts";
+import { portions } from "../portions.ts";
 import { within, type World } from "../world.ts";
 import { samplesOf, type Sample } from "./samples.ts";
 
@@ -72,8 +73,7 @@ async function surveyGroups(parts: SurveyParts): Promise<SurveyedGroups> {
   const names = "ok" in listed ? [] : listed.map(({ groupId }) => groupId).sort();
   const wanted = names.slice(0, groupsMax);
   const groups: GroupLag[] = [];
-  for (let at = 0; at < wanted.length; at += groupsAtOnce) {
-    const some = wanted.slice(at, at + groupsAtOnce);
+  for (const some of portions(wanted, groupsAtOnce)) {
     for (const overview of await groupOverviews(parts, some))
       if (!("ok" in overview)) groups.push(lagOf(overview));
   }

@@ -2,6 +2,7 @@
 
 import { ConnectorAdmin } from "../../../src/connect/connector-admin.ts";
 import { Fault, granted } from "../../../src/errors.ts";
+import { abortAfter } from "../../../src/world.ts";
 import type { RouteContext } from "../route-context.ts";
 
 export async function withConnectors<T>(
@@ -9,19 +10,14 @@ export async function withConnectors<T>(
   work: (connectors: ConnectorAdmin) => Promise<T>,
 ): Promise<T> {
   if (options.jobs === undefined) throw new Fault("not_found", "This door stands without a node");
-  const late = new AbortController();
-  const timer = world.setTimer(options.requestTimeoutMs, () => late.abort());
+  using late = abortAfter(world, options.requestTimeoutMs);
   const signal = AbortSignal.any([late.signal, context.request.signal]);
   async function isRaised(fenceId: string): Promise<boolean> {
     const found = await broker.transactions.describe(fenceId);
     if (!found.ok && found.code === "transactional_id_not_found") return false;
     return granted(found).ok;
   }
-  try {
-    const jobs = await options.jobs();
-    const isExposed = options.isExposed === true;
-    return await work(new ConnectorAdmin({ jobs, isRaised, caller, signal, isExposed }));
-  } finally {
-    timer.cancel();
-  }
+  const jobs = await options.jobs();
+  const isExposed = options.isExposed === true;
+  return await work(new ConnectorAdmin({ jobs, isRaised, caller, signal, isExposed }));
 }

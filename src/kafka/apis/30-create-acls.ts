@@ -1,11 +1,12 @@
 // New ACLs; one that is there already stays as it is.
 
+import { portions } from "../../portions.ts";
 import { errorFields } from "../errors.ts";
 import { api } from "../api.ts";
 import { array, int16, int32, int8, string } from "../../schema/field.ts";
 import { addAcls, type Acl } from "../../security/acls.ts";
 import { aclOf, aclsPerChange, refuseAclRequest } from "../acl-bindings.ts";
-import { longList, portions } from "../request-lists.ts";
+import { longList } from "../request-lists.ts";
 
 export const createAcls = api({
   key: 30,

@@ -1,5 +1,6 @@
 // Removes the ACLs that match filters, one filter after the other.
 
+import { portions } from "../../portions.ts";
 import { errorFields } from "../errors.ts";
 import { api, type Call } from "../api.ts";
 import { array, int16, int32, int8, string } from "../../schema/field.ts";
@@ -12,7 +13,7 @@ import {
   refuseAclRequest,
 } from "../acl-bindings.ts";
 import { stepsPerTurn } from "../budget.ts";
-import { portions, shortList } from "../request-lists.ts";
+import { shortList } from "../request-lists.ts";
 
 export const deleteAcls = api({
   key: 31,

@@ -2,9 +2,10 @@
 
 import { theCluster } from "../../authorize.ts";
 import type { WantedReplicas } from "../../broker/reassignments.ts";
+import { portions } from "../../portions.ts";
 import { errorCodes, errorFields } from "../errors.ts";
 import { api } from "../api.ts";
-import { portions, shortList } from "../request-lists.ts";
+import { shortList } from "../request-lists.ts";
 import { stepsPerCall, stepsPerTurn } from "../budget.ts";
 import type { ShownLeadership } from "../services.ts";
 import { array, bool, int16, int32, list, string } from "../../schema/field.ts";
