@@ -61,6 +61,8 @@ export async function rotateKey(call: Invocation): Promise<number> {
   const { options, positionals } = call;
   const ask = { method: "POST", body: { graceMs: options.graceMs } } as const;
   const { json } = await new Client(options).ask(`${pathOf(positionals[0])}/rotate`, ask);
+  if (!options.json)
+    call.terminal.say("If the old key stored subscriptions, store them again: they stop with it.");
   return await printMade(call, json);
 }
 

@@ -38,7 +38,9 @@ test("local.key makes the first key; keys and ACLs are added, rotated and revoke
   expect((await run("consume shop.a", shop)).err).toContain("may not read");
 
   const file = join(scratch, "rivulet-token");
-  writeFileSync(file, (await run(`keys rotate ${shop.RIVULET_TOKEN}`)).out);
+  const rotated = await run(`keys rotate ${shop.RIVULET_TOKEN}`);
+  expect(rotated.err).toContain("subscriptions");
+  writeFileSync(file, rotated.out);
   expect((await run("auth whoami", shop)).out).toStartWith("User:shop");
   expect((await run(`keys revoke ${shop.RIVULET_TOKEN}`)).code).toBe(0);
   expect((await run("auth whoami", shop)).code).toBe(1);
