@@ -227,7 +227,7 @@ test("rivulet sql test needs no node, and a node takes functions from its plugin
     expect(await sql.rows(query).catch(String)).toContain("Cannot load the plugin broken.ts");
 }, 120_000);
 
-test("a record with a schema is read, also where its bytes happen to be UTF-8", async () => {
+test("a record with a schema is read, also where its bytes happen to be UTF-8; a schema that does not fit is refused", async () => {
   await using broker = await startBroker();
   const sql = sqlAt(broker.url);
   for (const format of ["AVRO", "PROTOBUF", "JSON_SR"]) {
@@ -235,6 +235,8 @@ test("a record with a schema is read, also where its bytes happen to be UTF-8", 
     const inserted = `INSERT INTO ${format}S VALUES (1), (1000)`;
     expect(await sql.rows(`${made}; ${inserted}; SELECT n FROM ${format}S`)).toEqual([[1], [1000]]);
   }
+  const misfit = `CREATE STREAM misfit (n STRING) WITH (KAFKA_TOPIC='AVRO', VALUE_FORMAT='AVRO'); INSERT INTO misfit VALUES ('x')`;
+  expect(await sql.refusal(misfit)).toContain("invalid_sql: The schema registry answered 409");
 }, 120_000);
 
 test("a push query over a table gives its rows first, unless it is told to begin at the latest; so it does after a restart", async () => {

@@ -2,6 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import type { InputRecord, Registry } from "../../dataflow/ports.ts";
+import { messageOf } from "../../errors.ts";
 import type { SchemaSource } from "../../registry/format.ts";
 import { fetchSource, type SchemaBody } from "../../registry/schema-body.ts";
 import { fail } from "../errors.ts";
@@ -31,12 +32,15 @@ export const newSchema = (subject: string, { text, type }: SchemaSource): NewSch
   body: { schema: text, schemaType: type },
 });
 
-/** Gives its id. */
+/** Gives its id. Throws SqlError (invalid_format) if it does not fit the subject's earlier versions. */
 export async function register(registry: Registry, { subject, body }: NewSchema): Promise<number> {
-  const answer = (await registry(`/subjects/${encodeURIComponent(subject)}/versions`, body)) as {
-    id: number;
-  };
-  return answer.id;
+  try {
+    const answer = await registry(`/subjects/${encodeURIComponent(subject)}/versions`, body);
+    return (answer as { id: number }).id;
+  } catch (error) {
+    if (statusOf(error) === 409) fail("invalid_format", messageOf(error));
+    throw error;
+  }
 }
 
 /** undefined: the registry has none at that path. */
@@ -57,8 +61,10 @@ export async function fetchSchema(
   return { id, source, body: { schema, schemaType: source.type, references } };
 }
 
+const statusOf = (error: unknown): unknown => (error as { status?: unknown } | null)?.status;
+
 function unlessAbsent(error: unknown): undefined {
-  if ((error as { status?: unknown } | null)?.status === 404) return undefined;
+  if (statusOf(error) === 404) return undefined;
   throw error;
 }
 
