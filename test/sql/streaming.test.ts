@@ -312,11 +312,11 @@ describe("the catalogue", () => {
   test("lets a stream whose columns came from the registry write by its latest version after ALTER", async () => {
     const theirs = "CREATE OR REPLACE STREAM theirs WITH (value_format='AVRO') AS SELECT id, total";
     const sandbox = await shopWith(`${theirs} FROM orders;
-      CREATE STREAM s WITH (kafka_topic='THEIRS', value_format='AVRO'); ${theirs}, 1 AS \`b\` FROM orders;
+      CREATE STREAM s WITH (kafka_topic='THEIRS', value_format='AVRO'); ${theirs}, 1 AS \`b\`, 1 AS c FROM orders;
       ALTER STREAM s ADD COLUMN b INT; INSERT INTO s (b) VALUES (2);`);
     const schema = () => sandbox.catalogue.sources.get("S")!.topic!.valueFormat.schema;
     expect(schema()?.source.text).toContain('"b"');
-    await sandbox.run("ALTER STREAM s ADD COLUMN c INT");
+    await sandbox.run("ALTER STREAM s ADD COLUMN `c` INT; INSERT INTO s (b) VALUES (3)");
     expect(schema()).toBeUndefined();
   });
 
@@ -424,6 +424,14 @@ describe("a statement is refused", () => {
     [
       "write O.ID or C.ID",
       "SELECT id FROM orders o JOIN customers c ON customer = c.id EMIT CHANGES",
+    ],
+    [
+      "on its primary key, but it has none",
+      "CREATE VIEW v AS SELECT COUNT(*) n FROM orders; CREATE VIEW w AS SELECT * FROM customers JOIN v ON n = CAST(id AS BIGINT)",
+    ],
+    [
+      "add all of that to its SELECT list",
+      "SELECT * FROM countries JOIN (SELECT country FROM customers) c ON code = country EMIT CHANGES",
     ],
     [
       "on its primary key (C.ID)",

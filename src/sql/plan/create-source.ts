@@ -281,7 +281,8 @@ async function grownFormat(
 ): Promise<RecordFormat> {
   const latest = schema && (await latestSchema(name, "VALUE", context));
   if (latest === undefined || latest.source.type !== schema?.source.type) return format;
-  const found = inferColumns(latest.source, { ...format, isKey: false });
-  const fits = values.every((one) => found.some((other) => other.name === one.name.toUpperCase()));
+  const found = inferColumns(latest.source, { ...format, isKey: false, keepsCase: true });
+  const names = new Set(found.flatMap((field) => [field.name, field.name.toUpperCase()]));
+  const fits = values.every((column) => names.has(column.name));
   return fits ? { ...format, schema: { id: latest.id!, source: latest.source } } : format;
 }

@@ -189,11 +189,13 @@ function inOrderOfKey(pairs: readonly Pair[], { alias, step }: Input): Pair[] {
   );
   if (ordered.length === step.key.length && ordered.length === pairs.length) return ordered;
   const wanted = step.key.flatMap((part) => part.spellings.slice(0, 1)).map(printExpression);
-  return fail(
-    "invalid_statement",
-    `A join with the table ${printName(alias)} must be on its primary key (${wanted.join(", ")}), ` +
-      `found ${pairs.map((pair) => printExpression(pair.right)).join(", ")}`,
-  );
+  const rule = `A join with the table ${printName(alias)} must be on its primary key`;
+  if (step.key.length === 0)
+    fail("invalid_statement", `${rule}, but it has none: give it a GROUP BY`);
+  if (wanted.length < step.key.length)
+    fail("invalid_statement", `${rule}: add all of that to its SELECT list`);
+  const found = pairs.map((pair) => printExpression(pair.right));
+  return fail("invalid_statement", `${rule} (${wanted.join(", ")}), found ${found.join(", ")}`);
 }
 
 function isKeyedBy({ key }: Shape, expressions: readonly Expression[]): boolean {
