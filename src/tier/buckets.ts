@@ -109,11 +109,13 @@ export class Buckets {
   async list(logId: string): Promise<(ListedObject & { readonly name: string })[]> {
     const prefix = this.#prefixOf(logId);
     const objects = [];
-    for (const region of this.regions)
-      for await (const keys of this.#keys({ region, prefix }, listingBytesMax)) {
-        const origin = parseKey(keys.find((key) => key.endsWith(".index")) ?? "");
+    for (const region of this.regions) {
+      const pages = await Array.fromAsync(this.#pages({ region, prefix }, listingBytesMax));
+      for (const key of new Set(pages.flat())) {
+        const origin = key.endsWith(".index") ? parseKey(key) : null;
         if (origin !== null) objects.push({ ...origin, region });
       }
+    }
     return objects;
   }
 
@@ -188,12 +190,13 @@ export class Buckets {
     const { leadsController, reachable } = this.#parts;
     if (!leadsController()) return;
     const prefix = this.#prefixOf("nodes");
-    for await (const [key] of this.#keys({ region, prefix })) {
-      const nodeId = key.slice(prefix.length);
-      if (!/^\d+$/.test(nodeId) || reachable(Number(nodeId))) continue;
-      const found = await this.#readClaim({ region, key });
-      if (Buffer.compare(found, mark) !== 0) await this.#writeClaim({ region, key }, mark);
-    }
+    for await (const page of this.#pages({ region, prefix }))
+      for (const key of page) {
+        const nodeId = key.slice(prefix.length);
+        if (!/^\d+$/.test(nodeId) || reachable(Number(nodeId))) continue;
+        const found = await this.#readClaim({ region, key });
+        if (Buffer.compare(found, mark) !== 0) await this.#writeClaim({ region, key }, mark);
+      }
   }
 
   #readClaim(place: KeyPlace): Promise<Uint8Array> {
@@ -211,40 +214,40 @@ export class Buckets {
   async #sweep({ region, prefix }: Listing, isDead: IsDead): Promise<boolean> {
     const isSole = (): boolean => this.#claims.get(region)!.isSole;
     if (!isSole()) return false;
-    for await (const keys of this.#keys({ region, prefix })) {
-      const own = keys.filter((key) => parseKey(key) !== null);
-      if (own.length === 0) continue;
-      if (!(await isDead({ ...parseKey(own[0])!, region, isWhole: own.length === 2 }))) continue;
-      // A power cut must not bring back a manifest that names it.
-      await this.#parts.journal.sync();
-      if (!isSole()) return false;
-      for (const key of own)
-        await this.#request({ action: "delete", region, key }, (store, signal) =>
-          store.delete(key, signal),
-        );
-    }
+    let judged = "";
+    for await (const page of this.#pages({ region, prefix }))
+      for (const [stem, listed] of Map.groupBy(page, (key) => key.replace(/(?:index|log)$/, ""))) {
+        const origin = parseKey(`${stem}log`);
+        let own = keysAmong(listed, stem);
+        if (origin === null || own.length === 0 || stem === judged) continue;
+        judged = stem;
+        const dies = () => isDead({ ...origin, region, isWhole: own.length === 2 });
+        if (own.length === 1) {
+          if (!(await dies())) continue;
+          // Half an object goes unread, and the other half may be on any other page.
+          for await (const more of this.#pages({ region, prefix: stem }))
+            own = keysAmong([...own, ...more], stem);
+        }
+        if (!(await dies())) continue;
+        // A power cut must not bring back a manifest that names it.
+        await this.#parts.journal.sync();
+        if (!isSole()) return false;
+        for (const key of own)
+          await this.#request({ action: "delete", region, key }, (store, signal) =>
+            store.delete(key, signal),
+          );
+      }
     return true;
   }
 
-  /** Those of one object together. Only objects and claims with the prefix, whatever the store lists. */
-  async *#keys({ region, prefix }: Listing, bytesMax = Infinity): AsyncGenerator<string[]> {
+  /** Only keys with the prefix, whatever the store lists. They may repeat, and have any order. */
+  async *#pages({ region, prefix }: Listing, bytesMax = Infinity): AsyncGenerator<string[]> {
     const list = (cursor: string | null) =>
       this.#request({ action: "list", region, key: prefix }, (store, signal) =>
         store.list(prefix, cursor, signal),
       );
-    const isOurs = (key: string) =>
-      key.startsWith(prefix) && (parseKey(key) !== null || /^\d+$/.test(key.slice(prefix.length)));
-    // A page may end between the two keys of an object, or repeat one of them, and half an object would be swept.
-    let open: string[][] = [];
-    for await (const page of pagesOf(prefix, list, bytesMax)) {
-      const keys = new Set([...open.flat(), ...page.filter(isOurs)]);
-      const first = indexKeyOf(open[0]?.[0] ?? "");
-      const news = [...keys].filter((key) => key >= first);
-      const objects = [...Map.groupBy(news, indexKeyOf).values()];
-      open = objects.splice(-1);
-      yield* objects;
-    }
-    yield* open;
+    for await (const page of pagesOf(prefix, list, bytesMax))
+      yield page.filter((key) => key.startsWith(prefix));
   }
 
   #read(
@@ -309,8 +312,11 @@ function objectOf(at: ListedObject, index: Uint8Array): TierObject {
   };
 }
 
-const indexKeyOf = (key: string): string => key.replace(/\.log$/, ".index");
+/** Those of one object, in the order of their deletion. */
+const keysAmong = (listed: readonly string[], stem: string): string[] =>
+  [`${stem}index`, `${stem}log`].filter((key) => listed.includes(key));
 
+/** What dies as a whole must die as a half too. */
 type IsDead = (object: SweptObject) => Promise<boolean>;
 
 type Listing = Readonly<Record<"region" | "prefix", string>>;

@@ -57,24 +57,39 @@ test("a failure says why, also where Deno has that in the cause", async () => {
 const keyOf = (serial: number, suffix: string) =>
   `c/t/${objectName({ firstOffset: serial, term: 1, writer: "0".repeat(16), serial })}.${suffix}`;
 
-test("a sweep goes page by page, and takes no object for half a one", async () => {
+test.each([
+  "0.log 1.index 1.json | 1.log 2.index | 1.log 2.index 2.log 3.index | 3.log",
+  "0.log 2.index 1.index 1.log | 2.index 2.log 3.index 3.log",
+  "3.log 3.index 2.log | 2.index 1.log | 1.index 0.log",
+  "1.log 1.log 2.log 3.log | 0.log | 1.index 2.index 3.index",
+])("no object is missed or taken for half a one in the pages %s", async (text) => {
   const { world, bucket, start } = oneObject();
   const buckets = start();
   await world.run(10_500);
-  const pages = [
-    [keyOf(1, "index"), keyOf(1, "json")],
-    [keyOf(1, "log"), keyOf(2, "index")],
-    [keyOf(1, "log"), keyOf(2, "index"), keyOf(2, "log"), keyOf(3, "log")],
-  ];
-  bucket.list = async () => ({ keys: pages.shift()!, cursor: pages.length > 0 ? "more" : null });
-  const seen: string[] = [];
-  await world.until(
-    buckets.sweep("t", async ({ serial, isWhole }) => {
-      seen.push(`${serial} ${isWhole} ${pages.length}`);
-      return false;
-    }),
-  );
-  expect(seen).toEqual(["1 true 1", "2 true 0", "3 false 0"]);
+  const pages = text
+    .split(" | ")
+    .map((page) => page.split(" ").map((one) => keyOf(Number(one[0]), one.slice(2))));
+  bucket.objects.clear();
+  for (const key of pages.flat()) bucket.objects.set(key, new Uint8Array(1));
+  const kept = [...bucket.objects.keys()].filter((key) => /-[12]\./.test(key));
+  bucket.list = async (_prefix, cursor) => {
+    const at = Number(cursor);
+    return { keys: pages[at], cursor: at + 1 < pages.length ? String(at + 1) : null };
+  };
+  await world.until(buckets.sweep("t", async ({ serial, isWhole }) => !isWhole || serial === 3));
+  expect([...bucket.objects.keys()]).toEqual(kept);
+  expect(await buckets.list("t")).toHaveLength(3);
+});
+
+test("a sweep does not wait for the listing's end", async () => {
+  const { world, bucket, start } = oneObject();
+  const buckets = start();
+  await world.run(10_500);
+  const [log] = bucket.objects.keys();
+  const page = { keys: [log.replace(".log", ".index"), log], cursor: "more" };
+  bucket.list = async (_prefix, cursor) => (cursor === null ? page : Promise.reject(new Error()));
+  await world.until(buckets.sweep("t", async () => true).catch(String));
+  expect(bucket.objects.size).toBe(0);
 });
 
 test.each([
