@@ -10,6 +10,7 @@ import {
   copyGroup,
   groupsIn,
   hasShareGroups,
+  readGroup,
   refuseOffline,
   type Copies,
   type Footholds,
@@ -75,11 +76,11 @@ export async function askClients(
 
 /** Those that were set for the group. */
 export async function configsOf(
-  { broker }: MirrorParts,
+  parts: MirrorParts,
   groupId: string,
 ): Promise<(readonly [name: string, value: string])[]> {
   const { configs } = granted(
-    await broker.groups.ask<"describeConfigs">({ kind: "describeConfigs", groupId }, anywhere),
+    await readGroup<"describeConfigs">(parts, { kind: "describeConfigs", groupId }),
   );
   return configs.filter(({ isOwn }) => isOwn).map(({ name, value }) => [name, value]);
 }

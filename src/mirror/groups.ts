@@ -11,7 +11,8 @@ import type { AnswerOf, RequestOf } from "../broker/groups.ts";
 import { Fault, granted, type Refusal } from "../errors.ts";
 import { isMirrored } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
-import { sleep } from "../world.ts";
+import type { RequestKind } from "../groups/requests.ts";
+import { nextTurn, sleep } from "../world.ts";
 import type { Answer } from "./protocol.ts";
 import { checkSameOwners, endsOf, mapBounded, type MirrorParts } from "./site.ts";
 import type { GroupOffset } from "./tables.ts";
@@ -85,7 +86,13 @@ export function refuseOffline({ broker }: MirrorParts, groupId: string): Refusal
   return topic?.log(partitionOfKey(topic, groupId))?.finder.offline() ?? null;
 }
 
-export async function committedOf({ broker }: MirrorParts, groupId: string): Promise<Offsets> {
+/** A coordinator without followers answers within the turn: thousands of groups in a row would hold the thread for seconds. */
+export async function readGroup<K extends RequestKind>(parts: MirrorParts, request: RequestOf<K>) {
+  await nextTurn(parts.world);
+  return await parts.broker.groups.ask<K>(request, anywhere);
+}
+
+export async function committedOf(parts: MirrorParts, groupId: string): Promise<Offsets> {
   const request = {
     kind: "fetchOffsets",
     groupId,
@@ -93,7 +100,7 @@ export async function committedOf({ broker }: MirrorParts, groupId: string): Pro
     memberEpoch: -1,
     topics: null,
   } as const;
-  const { topics } = granted(await broker.groups.ask<"fetchOffsets">(request, anywhere));
+  const { topics } = granted(await readGroup<"fetchOffsets">(parts, request));
   return topics.flatMap(({ topic, partitions }) =>
     partitions
       .filter(({ offset }) => offset >= 0)
@@ -280,17 +287,16 @@ async function positionsOf(parts: MirrorParts, { groupId, kind }: Group): Promis
   return new Map(own.map((one) => [keyOf(one), one]));
 }
 
-async function progressOf({ broker }: MirrorParts, groupId: string) {
+async function progressOf({ broker, world }: MirrorParts, groupId: string) {
+  // As readGroup().
+  await nextTurn(world);
   const told = await (await broker.shares()).progress(groupId);
   return !told.ok && told.code === "group_id_not_found" ? [] : granted(told).partitions;
 }
 
 /** Members of a group of the other kind do not count: its offsets can never be copied, which is a problem of the mirror. */
-async function hasMembers({ broker }: MirrorParts, { groupId, kind }: Group): Promise<boolean> {
-  const told = await broker.groups.ask<"describeGroup">(
-    { kind: "describeGroup", groupId },
-    anywhere,
-  );
+async function hasMembers(parts: MirrorParts, { groupId, kind }: Group): Promise<boolean> {
+  const told = await readGroup<"describeGroup">(parts, { kind: "describeGroup", groupId });
   if (!told.ok && told.code === "group_id_not_found") return false;
   const { type, members } = granted(told);
   return members.length > 0 && (type === "share") === (kind === "share");

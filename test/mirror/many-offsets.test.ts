@@ -1,8 +1,9 @@
-// Groups come in pages.
+// Groups come in pages, and others are served while they are read.
 
 import { expect, spyOn, test } from "bun:test";
 import { anonymous } from "../../src/authorize.ts";
-import { askClients, pageBytes } from "../../src/mirror/clients.ts";
+import { askClients, configsOf, pageBytes } from "../../src/mirror/clients.ts";
+import { checkNoneSkips, committedOf, startOffsetsOf } from "../../src/mirror/groups.ts";
 import type { Answer, Question } from "../../src/mirror/protocol.ts";
 import { clients } from "../../src/mirror/source.ts";
 import { commit, partsOf, twoSites } from "./two-sites.ts";
@@ -31,4 +32,20 @@ test("each group comes once, whichever version answers a page", async () => {
   const gapped = await gather(async (one) => (one.from ? source(one) : { ...first, gap: "why" }));
   expect(gapped.gap).toBe("why");
   expect(await gather(async () => first).catch(String)).toContain("too many offsets");
+}, 120_000);
+
+test("reading one group after the other does not hold the thread", async () => {
+  const { world, a } = await twoSites();
+  await commit(a, 0, { groupId: "g" });
+  await a.broker.shares();
+  const parts = partsOf(a);
+  const members = () => checkNoneSkips(parts, [{ groupId: "g", kind: "consumer", offsets: [] }]);
+  const served: boolean[] = [];
+  for (const read of [committedOf, startOffsetsOf, configsOf, members]) {
+    await world.until<unknown>(read(parts, "g"));
+    let isServed = false;
+    world.defer(() => (isServed = true));
+    served.push(await world.until(read(parts, "g").then(() => isServed)));
+  }
+  expect(served).toEqual([true, true, true, true]);
 }, 120_000);
