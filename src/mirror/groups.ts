@@ -7,11 +7,10 @@
 // takeover. A group that may skip records is named. Left to others: waiting for it (supervisor.ts).
 
 import { askCoordinator, offsetsTopic, partitionOfKey } from "../broker/coordinators.ts";
-import type { AnswerOf, RequestOf } from "../broker/groups.ts";
+import type { AnswerOf, RequestKind, RequestOf } from "../broker/groups.ts";
 import { Fault, granted, type Refusal } from "../errors.ts";
 import { isMirrored } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
-import type { RequestKind } from "../groups/requests.ts";
 import { nextTurn, sleep } from "../world.ts";
 import type { Answer } from "./protocol.ts";
 import { checkSameOwners, endsOf, mapBounded, type MirrorParts } from "./site.ts";
