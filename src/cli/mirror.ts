@@ -105,9 +105,13 @@ function statusLines(status: Status): readonly string[] {
 
 export async function switchMirror(call: Invocation): Promise<number> {
   const { topics } = await takeOver(call, "switch");
+  const unseen = `The switch has begun, and was not seen to end. See: rivulet mirror status ${call.positionals[0]}`;
   const said = new Set<string>();
   for (let looks = 0; looks < looksMax; looks += 1) {
-    const status = await statusOf(call);
+    const status = await statusOf(call).catch((thrown: unknown) => {
+      if (thrown instanceof Failure) thrown.message += `\n${unseen}`;
+      throw thrown;
+    });
     const asked = status.topics.filter(({ topic }) => topics.includes(topic));
     if (asked.length < topics.length) break;
     const left = asked.filter(({ state }) => state !== "owned");
@@ -120,9 +124,7 @@ export async function switchMirror(call: Invocation): Promise<number> {
     if (left.length === 0) return await tellSwitched(call, status, topics);
     await call.terminal.pause(lookMs);
   }
-  throw new Failure(
-    `The switch has begun, and was not seen to end. See: rivulet mirror status ${call.positionals[0]}`,
-  );
+  throw new Failure(unseen);
 }
 
 /** Exit code 1 if a topic is still read-only here or has no copy, or a group may skip records. */

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { Client } from "../../src/cli/client.ts";
+import { switchMirror } from "../../src/cli/mirror.ts";
 import { nextTurn } from "../../src/world.ts";
 import { StillWorld } from "../world/virtual-world.ts";
 import { runLine } from "./memory-terminal.ts";
@@ -66,3 +67,12 @@ test.each(["http://me:secret@host", "me:sec,ret@host", "ftp://me:secret@host"])(
     );
   },
 );
+
+const goneAfterSwitch = async (url: string) =>
+  url.endsWith("/switch") ? Response.json({ topics: ["t"] }) : Promise.reject(new Error("gone"));
+
+test("a switch whose node stops answering says that it has begun", async () => {
+  const options = { url: "http://hung", fetch: goneAfterSwitch, ca: null, backTokenFile: null };
+  const told = await switchMirror({ options, positionals: ["dr"] } as never).catch(String);
+  expect(told).toMatch(/No answer.*The switch has begun/s);
+});
