@@ -39,7 +39,7 @@ export interface InputsOptions {
   readonly shards: number;
 }
 
-/** A partition that has been at its end for so long does not hold up stream time. */
+/** A partition that has been at its end for so long delays stream time by no more than that. */
 const idleMs = 1_000;
 /** For a partition out of reach: longer than a failover or a late page, which must not cost a join its rows. */
 const awaitMsMax = 30_000;
@@ -54,8 +54,8 @@ export class Inputs {
   readonly #bell: Bell;
   #failure: { readonly error: unknown } | null = null;
   #isHeldUp = false;
-  /** When input came after all were idle; monotonic ms. null: all were idle at the last mark. */
-  #wokeAt: number | null = -Infinity;
+  /** Each rise of the highest time of the sources, from the last that is `idleMs` old. `at`: monotonic ms. */
+  readonly #rises = [{ at: -Infinity, time: -1 }];
 
   constructor(options: InputsOptions) {
     const { client, world, signal, warn } = options;
@@ -126,15 +126,22 @@ export class Inputs {
       for (const { head, time, quietSince } of partitions)
         marks.push({
           time: Math.max(time, head?.time ?? -1),
-          isIdle:
-            head === undefined && now - Math.max(quietSince, this.#wokeAt ?? -Infinity) >= idleMs,
+          isIdle: head === undefined && now - quietSince >= idleMs,
         });
-    const mark = lowestOf(marks);
-    if (mark.isIdle) this.#wokeAt = null;
-    if (mark.isIdle || this.#wokeAt !== null) return mark;
-    // One write reaches its partitions one after another: the first would make the records of the others late.
-    this.#wokeAt = now;
-    return this.mark(now);
+    const [mark, settled] = [lowestOf(marks), this.#settle(marks, now)];
+    if (mark.isIdle || !marks.some(({ isIdle }) => isIdle)) return mark;
+    // One write reaches its partitions one after another: the first would make the records of the idle ones late.
+    return { time: Math.min(mark.time, settled), isIdle: false };
+  }
+
+  /** Notes the highest time, and gives what that was `idleMs` ago. */
+  #settle(marks: readonly Mark[], now: number): number {
+    const [rises, last] = [this.#rises, this.#rises.at(-1)!];
+    const time = marks.reduce((highest, one) => Math.max(highest, one.time), last.time);
+    if (last.at === now) last.time = time;
+    else if (time > last.time) rises.push({ at: now, time });
+    while (rises.length > 1 && now - rises[1].at >= idleMs) rises.shift();
+    return rises[0].time;
   }
 
   #waitsFor(one: InputPartition, doubtTick: number): boolean {

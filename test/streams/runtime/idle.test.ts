@@ -61,3 +61,18 @@ test("after a pause, the first partition of a write waits a second for the other
   await one.answer({ nextOffset: 1, highWatermark: 1 }, [record]);
   expect([5_000, 5_999, 6_000].map((now) => one.inputs.mark(now).time)).toEqual([-1, -1, 7]);
 });
+
+test("beside a busy partition, an idle one keeps stream time a second behind", async () => {
+  using one = await scripted();
+  const times = [];
+  for (const offset of [0, 1, 2, 3]) {
+    const [end, now] = [offset + 1, 5_000 + 500 * offset];
+    await one.answer({ nextOffset: end, highWatermark: end }, [
+      { ...record, offset, timestamp: now },
+    ]);
+    times.push(one.inputs.mark(now).time);
+    one.inputs.peek()!.take(now);
+  }
+  expect(times).toEqual([-1, -1, 5_000, 5_500]);
+  expect(one.inputs.mark(7_500)).toEqual({ time: 6_500, isIdle: true });
+});
