@@ -17,6 +17,7 @@ import { checkSameOwners, endsOf, mapBounded, type MirrorParts } from "./site.ts
 import type { GroupOffset } from "./tables.ts";
 
 type Offsets = Answer<"clients">["groups"][number]["offsets"];
+type Reader = Pick<MirrorParts, "broker" | "world">;
 type Place = Pick<GroupOffset, "topic" | "partition">;
 
 /** As the source tells of it. */
@@ -86,12 +87,12 @@ export function refuseOffline({ broker }: MirrorParts, groupId: string): Refusal
 }
 
 /** A coordinator without followers answers within the turn: thousands of groups in a row would hold the thread for seconds. */
-export async function readGroup<K extends RequestKind>(parts: MirrorParts, request: RequestOf<K>) {
+export async function readGroup<K extends RequestKind>(parts: Reader, request: RequestOf<K>) {
   await nextTurn(parts.world);
   return await parts.broker.groups.ask<K>(request, anywhere);
 }
 
-export async function committedOf(parts: MirrorParts, groupId: string): Promise<Offsets> {
+export async function committedOf(parts: Reader, groupId: string): Promise<Offsets> {
   const request = {
     kind: "fetchOffsets",
     groupId,

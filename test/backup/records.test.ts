@@ -9,6 +9,7 @@ import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
 import { granted } from "../../src/errors.ts";
 import { offsetsSkipped } from "../../src/journal/journal.ts";
 import { committedOf } from "../../src/mirror/groups.ts";
+import { systemWorld } from "../../src/world.ts";
 import { newFolder, startSite, watched, type Folder } from "./site.ts";
 
 setDefaultTimeout(60_000);
@@ -305,7 +306,8 @@ test("a restore that is interrupted at any question takes no writes, and goes on
     expect(b.broker.controller.state.topic("steps")!.configs).toEqual({
       "retention.bytes": "9999999",
     });
-    expect(await committedOf(b as never, "readers")).toMatchObject([{ topic: "steps", offset: 3 }]);
+    const committed = await committedOf({ broker: b.broker, world: systemWorld }, "readers");
+    expect(committed).toMatchObject([{ topic: "steps", offset: 3 }]);
   }
   expect(tries).toBe(10);
 });
