@@ -426,6 +426,15 @@ const explained: readonly (readonly [step: string, path: RegExp, why: string])[]
     /highWatermark|logEndOffset|Timestamp|DirectoryId/,
     "each has entries, clocks and folders of its own",
   ],
+  [
+    "",
+    /configs\.(placement|(\w+\.)*schema)\.[\w.]+: Kafka undefined/,
+    "Kafka has no regions or registry",
+  ],
+  ...["earliest", "largest timestamp", "since the beginning"].map(
+    (step) =>
+      [step, /leaderEpoch: Kafka "some", ours "none"/, "only the end has an epoch"] as const,
+  ),
   ["write nothing", /no answer/, "Kafka 4.4 leaves such a request without an answer"],
 ];
 
