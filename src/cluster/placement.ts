@@ -466,8 +466,10 @@ class Plan {
   }
 
   #load(nodeId: number): NodeLoad {
+    const planned = this.#loads.get(nodeId);
+    if (planned !== undefined) return planned;
     const committed = this.#state.load(nodeId);
-    return this.#loads.get(nodeId) ?? this.#view.proposed?.addedTo(committed, nodeId) ?? committed;
+    return this.#view.proposed?.addedTo(committed, nodeId) ?? committed;
   }
 
   #count(nodes: readonly number[], sign: 1 | -1): void {

@@ -165,6 +165,7 @@ export const maskField = defineSided(
 
 /** Tells once of names that must be meant for a change event's row. A refusal would, with errors.tolerance=all, drop every event. */
 function unhiddenWatch(names: readonly string[], tell: Tell): (part: Typed) => void {
+  if (names.length === 0) return () => undefined;
   let isTold = false;
   return ({ value }) => {
     const event = isTold ? null : changeEventOf({ topic: "", value });
