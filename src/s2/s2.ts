@@ -80,10 +80,12 @@ export class S2 {
     const now = this.#world.now();
     const mayGo = ageMsMin > 0 && start === end;
     if (mayGo && stream.empty?.end !== end)
-      return await this.catalog.change((table) => {
-        const row = rowOf(table, stream);
-        return row === undefined ? null : streamRecord(row, { ...row, empty: { since: now, end } });
-      });
+      return await this.catalog.change((table) =>
+        // A sweep that stalled must not move the end at which another has closed it.
+        isDeepStrictEqual(rowOf(table, stream), stream)
+          ? streamRecord(stream, { ...stream, empty: { since: now, end } })
+          : null,
+      );
     const isDue = mayGo && now - stream.empty!.since >= ageMsMin + this.#broker.unconfirmedMs;
     // The row is as old as the sweep, which may have waited for many leaders.
     if (isDue && !isDeepStrictEqual(rowOf(await this.catalog.table(), stream), stream)) return;

@@ -72,9 +72,11 @@ export class StreamLog {
     if (end < seqNum) throw s2Error("unavailable", "The stream's leader has just changed");
     const last = seqNum === 0 ? null : (record ?? (await this.#recordBefore(first)));
     // Not an earlier record's: the writes that are lost behind it may have set another.
-    const token = seqNum === 0 ? null : (record?.token ?? (await this.#copiedToken()));
-    const { timestamp = 0, isClosed = false } = last ?? {};
-    return (this.knownEnd = { seqNum, timestamp, token, isClosed });
+    const token =
+      seqNum === 0 ? null : (record?.token ?? (await this.#row())?.fence?.token ?? null);
+    // Any door can write the header. A sweep's own stands where it saw the stream empty.
+    const isClosed = last?.isClosed === true && last.offset === (await this.#row())?.empty?.end;
+    return (this.knownEnd = { seqNum, timestamp: last?.timestamp ?? 0, token, isClosed });
   }
 
   /** Shows the records of one fetch to `take`, borrowed, until it returns false. */
@@ -154,8 +156,8 @@ export class StreamLog {
     return null;
   }
 
-  async #copiedToken(): Promise<string | null> {
-    return (await this.#catalog.table()).stream(this.#stream)?.fence?.token ?? null;
+  async #row(): Promise<Stream | undefined> {
+    return (await this.#catalog.table()).stream(this.#stream);
   }
 
   #mustExist(): void {

@@ -1,7 +1,9 @@
 // A stream's topic is made before its row, and much may happen between the two.
 
 import { expect, spyOn, test } from "bun:test";
+import { appendIfEndsAt } from "../../src/broker/conditional-append.ts";
 import { granted } from "../../src/errors.ts";
+import { ownHeaders } from "../../src/s2/records.ts";
 import { S2 } from "../../src/s2/s2.ts";
 import type { Append } from "../../src/s2/sequencing.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
@@ -108,4 +110,39 @@ test("a stream that was seen empty stays when delete_on_empty is lifted", async 
   await cluster.world.run(2_000);
   await cluster.until(slow.sweep());
   expect(await cluster.until(other.streams.current(name))).not.toBeNull();
+}, 60_000);
+
+test("who may only write does not get a stream deleted by the sweep's own header", async () => {
+  const { cluster, slow, other } = await twoDoors();
+  const { row } = await cluster.until(other.streams.provision(name, { ...how, config: after(60) }));
+  await cluster.until(slow.sweep());
+  const { broker } = cluster.node(1);
+  const kept = {
+    key: null,
+    value: Buffer.from("kept"),
+    headers: [],
+    timestamp: cluster.world.now(),
+  };
+  const forged = { ...kept, headers: [[ownHeaders.closed, Buffer.from("x")] as const] };
+  const end = { topic: "s2.my-basin.s", topicId: row.topicId, offset: 0 };
+  await cluster.until(appendIfEndsAt({ broker, slabs: broker.forJobs.slabs }, end, [kept, forged]));
+  await cluster.until(slow.sweep());
+  expect(await cluster.until(other.streams.current(name))).not.toBeNull();
+  expect(await cluster.until(other.streams.open(row).log.end())).toMatchObject({ isClosed: false });
+}, 60_000);
+
+test("a sweep that stalled does not replace the end that a later one saw", async () => {
+  const { cluster, slow, other } = await twoDoors();
+  const { row } = await cluster.until(other.streams.provision(name, { ...how, config: after(1) }));
+  spyOn(slow.streams.open(row).log, "bounds").mockImplementationOnce(async () => {
+    await other.streams.open(row).appender.append({
+      input: { records: [command("trim", 0, 0, 0, 0, 0, 0, 0, 1)] },
+      timestamping: row.config.timestamping,
+      session: { hasFailed: false },
+    });
+    await other.sweep();
+    return { start: 0, end: 0 };
+  });
+  await cluster.until(slow.sweep());
+  expect((await cluster.until(other.streams.current(name)))?.empty?.end).toBe(1);
 }, 60_000);
