@@ -78,6 +78,7 @@ export class CatalogTable {
   readonly streams = new Map<string, Stream>();
   /** By path: where its row stands in the topic. */
   readonly streamOffsets = new Map<string, number>();
+  /** The one written last comes last: the waker takes only the first few, and busy ones must not starve the rest. */
   readonly subscriptions = new Map<string, Subscription>();
   /** Those of all streams. */
   readonly topicIds = new Set<string>();
@@ -137,12 +138,9 @@ export class CatalogTable {
   }
 
   #setSubscription(id: string, subscription: Subscription | null): void {
-    if (subscription === null) {
-      this.subscriptions.delete(id);
-      this.#found.delete(id);
-      return;
-    }
     const before = this.subscriptions.get(id);
+    this.subscriptions.delete(id);
+    if (subscription === null) return void this.#found.delete(id);
     this.subscriptions.set(id, subscription);
     // Compaction may have taken the tombstone between two of one id.
     if (before !== undefined && before.nonce === subscription.nonce) return;
