@@ -7,10 +7,10 @@ import { Fault, granted, refusalOf, type Code } from "../errors.ts";
 import { copyAcls } from "./acls.ts";
 import {
   anywhere,
+  brokerInTurn,
   copyGroup,
   groupsIn,
   hasShareGroups,
-  readGroup,
   refuseOffline,
   type Copies,
   type Footholds,
@@ -79,9 +79,8 @@ export async function configsOf(
   parts: MirrorParts,
   groupId: string,
 ): Promise<(readonly [name: string, value: string])[]> {
-  const { configs } = granted(
-    await readGroup<"describeConfigs">(parts, { kind: "describeConfigs", groupId }),
-  );
+  const { groups } = await brokerInTurn(parts);
+  const { configs } = granted(await groups.ask({ kind: "describeConfigs", groupId }, anywhere));
   return configs.filter(({ isOwn }) => isOwn).map(({ name, value }) => [name, value]);
 }
 

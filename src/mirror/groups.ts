@@ -7,7 +7,7 @@
 // takeover. A group that may skip records is named. Left to others: waiting for it (supervisor.ts).
 
 import { askCoordinator, offsetsTopic, partitionOfKey } from "../broker/coordinators.ts";
-import type { AnswerOf, RequestKind, RequestOf } from "../broker/groups.ts";
+import type { AnswerOf, RequestOf } from "../broker/groups.ts";
 import { Fault, granted, type Refusal } from "../errors.ts";
 import { isMirrored } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
@@ -87,10 +87,7 @@ export function refuseOffline({ broker }: MirrorParts, groupId: string): Refusal
 }
 
 /** A coordinator without followers answers within the turn: thousands of groups in a row would hold the thread for seconds. */
-export async function readGroup<K extends RequestKind>(parts: Reader, request: RequestOf<K>) {
-  await nextTurn(parts.world);
-  return await parts.broker.groups.ask<K>(request, anywhere);
-}
+export const brokerInTurn = ({ broker, world }: Reader) => nextTurn(world).then(() => broker);
 
 export async function committedOf(parts: Reader, groupId: string): Promise<Offsets> {
   const request = {
@@ -100,7 +97,8 @@ export async function committedOf(parts: Reader, groupId: string): Promise<Offse
     memberEpoch: -1,
     topics: null,
   } as const;
-  const { topics } = granted(await readGroup<"fetchOffsets">(parts, request));
+  const { groups } = await brokerInTurn(parts);
+  const { topics } = granted(await groups.ask(request, anywhere));
   return topics.flatMap(({ topic, partitions }) =>
     partitions
       .filter(({ offset }) => offset >= 0)
@@ -287,16 +285,16 @@ async function positionsOf(parts: MirrorParts, { groupId, kind }: Group): Promis
   return new Map(own.map((one) => [keyOf(one), one]));
 }
 
-async function progressOf({ broker, world }: MirrorParts, groupId: string) {
-  // As readGroup().
-  await nextTurn(world);
+async function progressOf(parts: MirrorParts, groupId: string) {
+  const broker = await brokerInTurn(parts);
   const told = await (await broker.shares()).progress(groupId);
   return !told.ok && told.code === "group_id_not_found" ? [] : granted(told).partitions;
 }
 
 /** Members of a group of the other kind do not count: its offsets can never be copied, which is a problem of the mirror. */
 async function hasMembers(parts: MirrorParts, { groupId, kind }: Group): Promise<boolean> {
-  const told = await readGroup<"describeGroup">(parts, { kind: "describeGroup", groupId });
+  const { groups } = await brokerInTurn(parts);
+  const told = await groups.ask({ kind: "describeGroup", groupId }, anywhere);
   if (!told.ok && told.code === "group_id_not_found") return false;
   const { type, members } = granted(told);
   return members.length > 0 && (type === "share") === (kind === "share");
