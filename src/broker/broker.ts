@@ -518,8 +518,8 @@ export interface ClusterVerbs extends PlacementVerbs, MaintenanceVerbs {
   metadataAgeMs(): number;
 
   /** Hands a log's leadership to one of its voters; settles once that node leads. Refuses: invalid_request (no voter
-   *  there), unknown_topic_or_partition, not_leader_or_follower, request_timed_out; and as the controller does, if that node
-   *  cannot be made the preferred leader. That is not tried where the `order` of the replicas is to be kept. */
+   *  there), not_enough_replicas (it cannot lead now), unknown_topic_or_partition, not_leader_or_follower, request_timed_out; and as the
+   *  controller does, if that node cannot be made the preferred leader. That is not tried where the `order` of the replicas is to be kept. */
   transferLeadership(of: LogPlace, toNode: number, order?: "kept"): Promise<Done>;
   /** Partitions whose replicas are on their way to other nodes. */
   reassignments(): Promise<readonly MovingPartition[]>;

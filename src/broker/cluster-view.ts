@@ -244,8 +244,8 @@ export class ClusterView {
     const until = world.monotonic() + targetWaitMs;
     for (;;) {
       const moved = await log.atLeader(verbs.transfer, { toNode });
-      if (moved.ok || moved.members?.toNode === undefined) return moved;
-      if (world.monotonic() >= until)
+      if (moved.ok) return moved;
+      if (moved.code !== "not_enough_replicas" || world.monotonic() >= until)
         return { ...moved, detail: moved.detail.replace(log.logId, assignments.nameOf(log.logId)) };
       await sleep(world, targetPauseMs);
     }

@@ -169,9 +169,7 @@ export class LeaderFinder {
   }
 
   /** Another node than `from` may be able to do what that one refused. */
-  hasMoved(from: number, { code, members }: Refusal): boolean {
-    // It leads, and tells of the target of a transfer.
-    if (members?.toNode !== undefined) return false;
+  hasMoved(from: number, { code }: Refusal): boolean {
     if (code === "not_leader_or_follower" || code === "node_unreachable") return true;
     if (from === this.#nodeId) return false;
     // It has not heard of the topic yet, or is about to stop.

@@ -145,9 +145,14 @@ export class Membership {
       const detail = `Cannot hand ${this.#logId} to node ${toNode}: it is no voter there`;
       return Promise.resolve(refuse("invalid_request", detail));
     }
-    if (this.#liveness?.canLead(toNode) === false) {
-      const detail = `Cannot hand ${this.#logId} to node ${toNode}: it is not heard, or its disk or its lanes are stuck`;
-      return Promise.resolve(refuse("node_unreachable", detail, { members: { toNode } }));
+    // A full node that lacks entries cannot catch up, and writes would stop for the whole try.
+    const isLeftBehind =
+      this.#liveness?.fullDisks.has(toNode) === true &&
+      node.core.tracker.progress(to)?.state !== "replicate";
+    if (isLeftBehind || this.#liveness?.canLead(toNode) === false) {
+      const detail = `Cannot hand ${this.#logId} to node ${toNode}: it is not heard, its disk is full or failing, or its lanes are stuck`;
+      // At node_unreachable, callers would look for another leader.
+      return Promise.resolve(refuse("not_enough_replicas", detail));
     }
     node.transferLeader(to);
     return this.#untilLedBy(toNode);

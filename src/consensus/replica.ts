@@ -224,7 +224,7 @@ export interface Replica {
    *  that left die: a leader that crashed would ask them for their votes, for ever. Cost: one entry a configuration. */
   confirmMembers(): Promise<Done>;
   /** Leader only: hands over to the voter on that node; settles once it leads, or refuses: invalid_request (no voter
-   *  there), request_timed_out, not_leader_or_follower. */
+   *  there), not_enough_replicas (it cannot lead now), request_timed_out, not_leader_or_follower. */
   transferLeadership(toNode: number): Promise<Done>;
   /** Proposes a log-start entry; the state machine's snapshot is made durable before the log is cut. */
   advanceLogStart(start: NewLogStart): Promise<Done>;

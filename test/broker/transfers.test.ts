@@ -69,7 +69,7 @@ test("a transfer to a node that is down names it and delays no write; one that i
   must(await cluster.until(cluster.append(4, "t", ["b"])));
   expect(world.monotonic() - began).toBeLessThan(100);
   expect(await cluster.until(refused)).toMatchObject({
-    code: "node_unreachable",
+    code: "not_enough_replicas",
     detail: expect.stringContaining("t-0 to node 3"),
   });
   const early = transfer();

@@ -226,7 +226,7 @@ describe("a node whose disk hangs", () => {
     const [successor] = [2, 3].filter((nodeId) => cluster.on(nodeId).replica.ready);
     await cluster.say(cluster.node(successor), ["b"]);
     const back = cluster.on(successor).replica.transferLeadership(1);
-    expect(await cluster.world.until(back)).toMatchObject({ code: "node_unreachable" });
+    expect(await cluster.world.until(back)).toMatchObject({ code: "not_enough_replicas" });
     cluster.node(1).diskMs.append = 0;
     await cluster.world.run(70_000);
     await cluster.heard(["a", "b"]);

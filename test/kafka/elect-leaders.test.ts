@@ -5,6 +5,7 @@ import { placeOf } from "../../src/cluster/initial-members.ts";
 import { preferLeader } from "../../src/cluster/leaderships.ts";
 import type { RunningNode } from "../../src/node/node.ts";
 import { Security } from "../../src/security/security.ts";
+import { sleep, within } from "../../src/world.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { must } from "../broker/harness.ts";
 import { KafkaDoor } from "../simulation/controller/doors.ts";
@@ -69,6 +70,25 @@ test("an election fails at once where the preferred replica is down", async () =
   await cluster.world.run(10_000);
   expect(await elect()).toMatchObject(answer(80));
 }, 30_000);
+
+test.each(["failed", "full"])(
+  "the preferred replica is not available with a %s disk, and no write waits for it",
+  async (fault) => {
+    const { cluster, elect } = await atFourthNode([1, 2, 3]);
+    const { world } = cluster;
+    const { disk } = cluster.node(1).store;
+    if (fault === "full") disk.capacityBytes = disk.usedBytes();
+    else disk.failNext("append", "storage_failed");
+    for (const value of ["a", "b"]) {
+      await cluster.until(cluster.append(4, "t", [value]));
+      await world.run(2_000);
+    }
+    const written = sleep(world, 100).then(() => within(world, 100, cluster.append(4, "t", ["c"])));
+    expect(await elect()).toMatchObject(answer(80));
+    expect(await cluster.until(written)).toMatchObject({ ok: true });
+  },
+  30_000,
+);
 
 test("an election does not undo a change of the replicas' order that is made meanwhile", async () => {
   const { cluster, elect, logId } = await atFourthNode();

@@ -95,6 +95,9 @@ async function elect(
 }
 
 const failure = (refusal: Refusal) => ({
-  errorCode: errorCode(refusal),
+  errorCode:
+    refusal.code === "not_enough_replicas"
+      ? errorCodes.preferredLeaderNotAvailable
+      : errorCode(refusal),
   errorMessage: refusal.detail,
 });
