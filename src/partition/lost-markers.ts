@@ -9,6 +9,7 @@
 
 import { privateSlice } from "../bytes/slab-pool.ts";
 import { entryKinds, type EntryPlace, type LogEntry } from "../journal/journal.ts";
+import { portions } from "../portions.ts";
 import { logIndex, offset } from "../quantities.ts";
 import { stampBatch } from "../records/batch-layout.ts";
 import { buildControlBatch, controlBatchBytes } from "../records/control-batch.ts";
@@ -43,10 +44,10 @@ export function markerEntries(
   markers: readonly TransactionMarker[],
   place: EntryPlace,
 ): LogEntry[] {
-  return Array.from({ length: Math.ceil(markers.length / markersPerEntryMax) }, (_, n) => {
+  return portions(markers, markersPerEntryMax).map((some, n) => {
     const from = n * markersPerEntryMax;
     const own = { index: logIndex(place.index + n), baseOffset: offset(place.baseOffset + from) };
-    return entryOf(markers.slice(from, from + markersPerEntryMax), { ...place, ...own });
+    return entryOf(some, { ...place, ...own });
   });
 }
 
