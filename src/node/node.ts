@@ -577,7 +577,8 @@ async function stopAll(ends: Ends, graceMs: number): Promise<void> {
   const { served, kafka, door, broker, host, peers, opened, world, log } = ends;
   ends.options.clusterTls?.close();
   if (peers !== null) {
-    const { handed, kept } = await handOver(host, world, Math.min(graceMs, handOverMsMax));
+    const parts = { host, world, controller: broker.controller };
+    const { handed, kept } = await handOver(parts, Math.min(graceMs, handOverMsMax));
     if (handed + kept > 0) log.write("info", "Handed over what this node led", { handed, kept });
   }
   await Promise.all([served.stop({ graceMs }), kafka?.stop(graceMs)]);

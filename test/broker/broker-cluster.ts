@@ -14,6 +14,7 @@ import type { KeepBatches } from "../../src/consensus/keep-records.ts";
 import type { InitialMembers } from "../../src/consensus/replica.ts";
 import { forgetKnownCount } from "../../src/broker/idempotent-placement.ts";
 import { thisProgram } from "../../src/levels.ts";
+import { handOver } from "../../src/node/handover.ts";
 import type { OutcomeAtLoss } from "../../src/partition/aborted-transactions.ts";
 import { logIndex } from "../../src/quantities.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
@@ -76,6 +77,13 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
       if (ready && logId.startsWith(`${topicId}/`))
         await replica.advanceLogStart({ index: logIndex(commitIndex + 1), offset, prevTerm });
     }
+  }
+
+  /** As at an orderly stop. */
+  handOver(world: VirtualWorld) {
+    return world.until(
+      handOver({ world, host: this.host, controller: this.broker.controller }, 5_000),
+    );
   }
 
   override crash(): void {

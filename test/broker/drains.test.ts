@@ -5,7 +5,6 @@ import type { LocalBroker } from "../../src/broker/local-broker.ts";
 import { idsOf } from "../../src/cluster/layout.ts";
 import { LoadReports } from "../../src/cluster/load-reports.ts";
 import { granted } from "../../src/errors.ts";
-import { handOver } from "../../src/node/handover.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 
@@ -37,7 +36,7 @@ test("a drained node hands over to the replica whose disk has not failed", async
 
 test("a node that stops hands over to the replica whose disk has not failed", async () => {
   const cluster = await withBadDisk("storage_failed");
-  const outcome = await cluster.until(handOver(cluster.node(1).host, cluster.world, 5_000));
+  const outcome = await cluster.node(1).handOver(cluster.world);
   expect(outcome).toEqual({ handed: 2, kept: 0 });
 });
 

@@ -3,7 +3,6 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 
 import { Fault } from "../../src/errors.ts";
-import { handOver } from "../../src/node/handover.ts";
 import { offset } from "../../src/quantities.ts";
 import "../../src/transactions/machine.ts";
 import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
@@ -286,7 +285,7 @@ test("a node that stops does not get its leaderships back from a full one", asyn
   const { cluster, leader, followers } = await written(3);
   await fill(cluster, [followers[0]]);
   await cluster.world.run(1_000);
-  await cluster.until(handOver(leader.host, cluster.world, 5_000));
+  await leader.handOver(cluster.world);
   await cluster.world.run(1_000);
   expect(Array.from(leader.host.led(), ({ logId }) => logId)).toEqual([]);
 });

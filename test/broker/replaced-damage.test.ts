@@ -171,6 +171,15 @@ test.each([
   60_000,
 );
 
+test("a leader that stops meanwhile hands over to the voter that is whole", async () => {
+  const { cluster, read } = await withFlips({ 1: [], 2: [12], 3: [] });
+  must(await cluster.until(cluster.broker(1).cluster.transferLeadership("controller", 2)));
+  slowDown(cluster, { ms: 3_000 });
+  await read(2, 12);
+  await cluster.world.run(2_000);
+  expect(await cluster.node(1).handOver(cluster.world)).toEqual({ handed: 1, kept: 0 });
+}, 60_000);
+
 test("reads that fail for a moment do not end the wait, though another voter stays", async () => {
   const { cluster, read, expectWhole } = await withFlips({ 1: [5], 2: [12], 3: [5] });
   const reads = slowDown(cluster, { ms: 10, fault: new Fault("storage_failed", "EMFILE") });
