@@ -28,7 +28,7 @@ export function deleteVersion(
   const named = `Subject '${subject}' Version ${found.version}`;
   if (found.deleted && !permanent) fail("version_soft_deleted", `${named} ${wasSoftDeleted}`);
   checkWritable(state, subject);
-  checkUnreferenced(state, [found]);
+  checkUnreferenced(state, [found], "live");
   if (permanent && !found.deleted) fail("version_not_soft_deleted", `${named} ${softFirst}`);
   const answer = found.version;
   if (!permanent) return { records: [schemaRecord({ ...found, deleted: true })], answer };
@@ -46,7 +46,7 @@ export function deleteSubject(
   if (live.length === 0 && !permanent)
     fail("subject_soft_deleted", `Subject '${subject}' ${wasSoftDeleted}`);
   checkWritable(state, subject);
-  checkUnreferenced(state, live);
+  checkUnreferenced(state, live, "live");
   if (permanent && live.length > 0)
     fail("subject_not_soft_deleted", `Subject '${subject}' ${softFirst}`);
   // Up to the highest of all versions: compaction lets this record take the place of earlier ones.
@@ -69,20 +69,27 @@ export function deleteContext(
 /** Records that remove versions of one context for good. Their ids are never given again. */
 export function removalOf(state: RegistryState, versions: readonly Version[]): RegistryRecord[] {
   if (versions.length === 0) return [];
-  checkUnreferenced(state, versions);
+  checkUnreferenced(state, versions, "all");
   const context = contextOf(versions[0].subject);
   return [maxIdRecord(context, state.maxIds.get(context) ?? 0), ...versions.map(tombstoneOf)];
 }
 
-/** As at Confluent, a soft-deleted referrer does not count. */
-function checkUnreferenced(state: RegistryState, versions: readonly Version[]): void {
+/** As at Confluent, a soft-deleted referrer counts only against removal: its records are still read, and another schema
+ *  could take the removed version's number. */
+function checkUnreferenced(
+  state: RegistryState,
+  versions: readonly Version[],
+  counted: "live" | "all",
+): void {
   const going = new Set(versions);
   for (const one of versions) {
-    const referrer = state.referrersOf(one).find((other) => !going.has(other) && !other.deleted);
+    const referrer = state
+      .referrersOf(one)
+      .find((other) => !going.has(other) && (counted === "all" || !other.deleted));
     if (referrer !== undefined)
       fail(
         "still_referenced",
-        `One or more references exist to version ${one.version} of '${one.subject}': delete the schema with id ${referrer.id} first`,
+        `One or more references exist to version ${one.version} of '${one.subject}': delete the schema with id ${referrer.id}${referrer.deleted ? " permanently" : ""} first`,
       );
   }
 }
