@@ -3,6 +3,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { Long, MaxKey, ObjectId, type Document } from "mongodb";
 import { mongodb } from "../../../src/connect/connectors/mongodb/mongodb.ts";
+import { until } from "../../world/real-time.ts";
 import { mongodbPrograms, startMongodb } from "../servers/mongodb.ts";
 import { isFound } from "../servers/packages.ts";
 import { Reading } from "./reading.ts";
@@ -11,7 +12,7 @@ import { failureOf } from "./table-suite.ts";
 
 const programs = await mongodbPrograms();
 if (!isFound("MongoDB", programs)) process.exit(0);
-const server = await startMongodb(programs);
+const server = await startMongodb(programs, ["--setParameter", "enableTestCommands=1"]);
 const client = await server.connect();
 afterAll(() => client.close().then(() => server.stop()));
 
@@ -201,4 +202,23 @@ test.each([
   await reading.run({ batches: 2 });
   await reading.run({ snapshotOnly: true });
   expect([story(reading).length, new Set(story(reading)).size]).toEqual([4, 4]);
+});
+
+test("a write that no majority has yet when the snapshot begins is not missed", async () => {
+  const admin = client.db("admin");
+  const holdMajority = (mode: string) =>
+    admin.command({ configureFailPoint: "disableSnapshotting", mode });
+  const isWaiting = async () =>
+    (await admin.command({ currentOp: 1, "command.find": "things" })).inprog.length > 0;
+  await things("lag").insertMany(documents([1]));
+  await holdMajority("alwaysOn");
+  await things("lag").insertMany(documents([2]), { writeConcern: { w: 1 } });
+  await using reading = new Reading(mongodb, mongodbConfig(server, "lag"));
+  const started = reading.start();
+  await until(async () => reading.offset !== null || (await isWaiting()), "the snapshot");
+  await holdMajority("off");
+  await started;
+  await things("lag").insertMany(documents([3]));
+  await reading.until(() => story(reading).includes("c3"));
+  expect(story(reading)).toEqual(["r1", "r2", "c3"]);
 });

@@ -6,7 +6,13 @@
 
 import { Buffer } from "node:buffer";
 import { readFile } from "node:fs/promises";
-import type { ChangeStream, Document, MongoClient, MongoClientOptions } from "mongodb";
+import type {
+  ChangeStream,
+  ClientSession,
+  Document,
+  MongoClient,
+  MongoClientOptions,
+} from "mongodb";
 import { driver, type Position, type SourceBatch } from "../../plugin.ts";
 import { Batch } from "../capture/batch.ts";
 import { GapError, type CatchUp, type Database, type View } from "../capture/capture.ts";
@@ -66,7 +72,11 @@ export class MongodbDatabase implements Database {
     const { config } = this.#context;
     const { client } = await this.#connect();
     const tables: SnapshotTable[] = [];
+    const session = client.startSession({ causalConsistency: true });
     try {
+      // A stream begins behind the primary's last write, which a majority may lack yet. This session's reads wait for it.
+      await client.db("admin").command({ ping: 1 }, { session });
+      if (session.clusterTime) session.advanceOperationTime(session.clusterTime.clusterTime);
       const listed =
         config["capture.scope"] === "database"
           ? [{ name: config["capture.target"]! }]
@@ -76,12 +86,12 @@ export class MongodbDatabase implements Database {
         const captured = collections
           .map(({ name }) => ({ db, coll: name }))
           .filter(collectionFilter(config));
-        tables.push(...captured.map((namespace) => this.#scan(namespace)));
+        tables.push(...captured.map((namespace) => this.#scan(namespace, session)));
       }
     } catch (cause) {
       throw explained("list MongoDB's collections", cause);
     }
-    return { position: this.#position, tables, close: () => {} };
+    return { position: this.#position, tables, close: () => void session.endSession() };
   }
 
   async *stream(from: Position, catchUp: CatchUp | null): AsyncGenerator<SourceBatch> {
@@ -143,7 +153,7 @@ export class MongodbDatabase implements Database {
     );
   }
 
-  #scan(namespace: Namespace): SnapshotTable<Element> {
+  #scan(namespace: Namespace, session: ClientSession): SnapshotTable<Element> {
     const { client, mongodb } = this.#session!;
     const events = this.#eventsOf(namespace);
     const collection = client.db(namespace.db).collection(namespace.coll);
@@ -151,7 +161,7 @@ export class MongodbDatabase implements Database {
     async function* rows(behind: string | null): AsyncGenerator<Element[]> {
       // min() goes by the index, across types; a filter with $gt would find the ids of one type alone.
       const min = behind === null ? null : boundOf(behind, mongodb);
-      const options = { hint: { _id: 1 }, raw: true, batchSize: 2_000 };
+      const options = { hint: { _id: 1 }, raw: true, batchSize: 2_000, session };
       const cursors = [collection.find({}, { ...(min && { min }), ...options })];
       // A scan from min() ends just before MaxKey, which is an id like any other; but not in a clustered collection.
       if (min !== null) cursors.push(collection.find({ _id: { $type: "maxKey" } }, options));
