@@ -1,8 +1,9 @@
 // The PostgreSQL source against a real server: what all SQL databases must do, then slots, failovers and TLS.
 
-import { afterAll, describe, expect, test } from "bun:test";
+import { afterAll, describe, expect, spyOn, test } from "bun:test";
 import { join } from "node:path";
 import { $ } from "bun";
+import { Catalog } from "../../../src/connect/connectors/postgres/catalog.ts";
 import { postgres } from "../../../src/connect/connectors/postgres/postgres.ts";
 import { until } from "../../world/real-time.ts";
 import { isFound } from "../servers/packages.ts";
@@ -376,4 +377,28 @@ test("a default of another type is left out unless it fits", async () => {
   await trial.reading.run({ batches: 1 });
   const { fields } = trial.reading.records[0].valueSchema!.fields![1].schema;
   expect(fields!.map(({ schema }, at) => [defaults[at][0], schema.default])).toEqual(defaults);
+});
+
+const parted = `CREATE TABLE items (id int PRIMARY KEY, version int) PARTITION BY RANGE (id);
+  CREATE TABLE part PARTITION OF items DEFAULT; INSERT INTO items VALUES (1, 0)`;
+const rewrite = "ALTER TABLE items ALTER version TYPE bigint";
+
+test.each([
+  ["is rewritten", items],
+  ["has a partition rewritten", parted],
+])("a table that %s between the view and its lock is not taken for empty", async (_, setup) => {
+  await using trial = await trialOf(subject, setup, {
+    "publish.via.partition.root": "true",
+    "table.include.list": "public.items",
+  });
+  const { reading } = trial;
+  // The first call is for the publication, the second in the view.
+  const tables = spyOn(Catalog.prototype, "tables")
+    .mockResolvedValueOnce([])
+    .mockImplementationOnce(async function (this: Catalog) {
+      tables.mockRestore();
+      return await this.tables().finally(() => trial.run(rewrite));
+    });
+  await reading.run({ snapshotOnly: true }).catch(() => reading.run({ snapshotOnly: true }));
+  expect(story(reading)).toEqual(["r1"]);
 });

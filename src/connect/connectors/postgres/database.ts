@@ -4,7 +4,8 @@ import { Buffer } from "node:buffer";
 import type { Position, SourceBatch } from "../../plugin.ts";
 import type { CatchUp, Database, View } from "../capture/capture.ts";
 import { momentOf } from "../capture/envelope.ts";
-import { Catalog } from "./catalog.ts";
+import { nameFilter } from "../capture/settings.ts";
+import { Catalog, type CatalogTable } from "./catalog.ts";
 import { Changes } from "./changes.ts";
 import { Connection, quoteTable, quoteText } from "./connection.ts";
 import { historyOf, isStandby, type History } from "./history.ts";
@@ -67,11 +68,7 @@ export class PostgresDatabase implements Database {
     const entries = (await catalog.tables()).filter((entry) =>
       this.#joined === null ? isSent(entry, { viaRoot }) : entry.published !== null,
     );
-    // A table that is truncated or rewritten would look empty in this view.
-    if (entries.length > 0)
-      await connection.query(
-        `LOCK TABLE ${entries.map(quoteTable).join(", ")} IN ACCESS SHARE MODE`,
-      );
+    if (entries.length > 0) await this.#lock(connection, entries);
     const [{ xid }] = await connection.query(
       "SELECT txid_snapshot_xmax(txid_current_snapshot()) AS xid",
     );
@@ -173,6 +170,22 @@ export class PostgresDatabase implements Database {
     await connection.begin(`${begin}; SET TRANSACTION SNAPSHOT ${quoteText(made.snapshot_name)}`);
     replication.close();
     return lsnOf(made.consistent_point);
+  }
+
+  /** A table that is truncated or rewritten behind the view's point looks empty in it. */
+  async #lock(connection: Connection, tables: readonly CatalogTable[]): Promise<void> {
+    await connection.query(`LOCK TABLE ${tables.map(quoteTable).join(", ")} IN ACCESS SHARE MODE`);
+    const isRead = nameFilter(this.#context.config["snapshot.include.collection.list"]);
+    const oids = tables.filter((one) => isRead(`${one.schema}.${one.name}`)).map(({ oid }) => oid);
+    // The column is as of the view, the function as of now.
+    const [late] = await connection.query(`
+      SELECT c.oid::regclass AS name FROM unnest('{${oids.join()}}'::oid[]) root
+      LEFT JOIN pg_partition_tree(root) part ON true JOIN pg_class c ON c.oid = coalesce(part.relid::oid, root)
+      WHERE c.relfilenode <> pg_relation_filenode(c.oid)`);
+    if (late !== undefined)
+      throw new Error(
+        `${late.name} was rewritten or truncated as the snapshot began: the task begins again. If this repeats, leave it out by snapshot.include.collection.list`,
+      );
   }
 
   async #replicate(offset: Offset): Promise<Replication> {
