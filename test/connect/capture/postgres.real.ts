@@ -4,6 +4,7 @@ import { afterAll, describe, expect, spyOn, test } from "bun:test";
 import { join } from "node:path";
 import { $ } from "bun";
 import { Catalog } from "../../../src/connect/connectors/postgres/catalog.ts";
+import { Connection } from "../../../src/connect/connectors/postgres/connection.ts";
 import { postgres } from "../../../src/connect/connectors/postgres/postgres.ts";
 import { until } from "../../world/real-time.ts";
 import { isFound } from "../servers/packages.ts";
@@ -397,8 +398,17 @@ test.each([
     .mockResolvedValueOnce([])
     .mockImplementationOnce(async function (this: Catalog) {
       tables.mockRestore();
-      return await this.tables().finally(() => trial.run(rewrite));
+      await trial.run(rewrite);
+      return await this.tables();
     });
   await reading.run({ snapshotOnly: true }).catch(() => reading.run({ snapshotOnly: true }));
   expect(story(reading)).toEqual(["r1"]);
+});
+
+test("a server may be silent for as long as its wal_sender_timeout", async () => {
+  await using trial = await trialOf(subject, items, { "snapshot.mode": "no_data" });
+  await trial.run(`ALTER DATABASE ${trial.database} SET wal_sender_timeout = '7min'`);
+  using inbox = spyOn(Connection.prototype, "inbox");
+  await (await trial.reading.start()).until(() => inbox.mock.calls.length > 0);
+  expect(inbox.mock.calls).toEqual([[420_000]]);
 });

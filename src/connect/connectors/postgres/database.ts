@@ -194,7 +194,11 @@ export class PostgresDatabase implements Database {
     // Again, for a snapshot may have taken hours, and a name may lead to another server by now.
     await this.#checkTimeline(connection, offset);
     await slot.check(offset);
-    return new Replication(this.#context, connection, { lsn: offset.lsn, version });
+    const [{ setting }] = await connection.query(
+      "SELECT setting FROM pg_settings WHERE name = 'wal_sender_timeout'",
+    );
+    const start = { lsn: offset.lsn, version, senderTimeoutMs: Number(setting) };
+    return new Replication(this.#context, connection, start);
   }
 
   async #checkTimeline(replication: Connection, offset: Offset | null): Promise<void> {

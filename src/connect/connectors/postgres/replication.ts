@@ -24,6 +24,8 @@ export interface ReplicationStart {
   readonly lsn: number;
   /** server_version_num */
   readonly version: number;
+  /** wal_sender_timeout. While the server passes over changes, it answers only after half of that. */
+  readonly senderTimeoutMs: number;
 }
 
 export class Replication {
@@ -39,11 +41,11 @@ export class Replication {
   constructor(
     context: PostgresContext,
     connection: Connection,
-    { lsn, version }: ReplicationStart,
+    { lsn, version, senderTimeoutMs }: ReplicationStart,
   ) {
     this.#context = context;
     this.#connection = connection;
-    this.messages = connection.inbox(silenceMsMax);
+    this.messages = connection.inbox(Math.max(silenceMsMax, senderTimeoutMs));
     const { config } = context;
     const options = [
       "proto_version '1'",
