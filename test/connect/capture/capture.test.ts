@@ -147,6 +147,8 @@ describe("an inbox", () => {
   test("gives up on a server that says nothing", async () => {
     const inbox = inboxOf([]);
     expect(await inbox.take()).toEqual([]);
+    inbox.hear();
+    expect(await inbox.take()).toEqual([]);
     expect(await inbox.take().catch(String)).toContain("said nothing for 2 s");
   });
 });

@@ -1,6 +1,7 @@
 // The MySQL source against real servers: MySQL with and without GTIDs, and MariaDB.
 
-import { afterAll, describe, expect, test } from "bun:test";
+import { afterAll, describe, expect, spyOn, test } from "bun:test";
+import { Inbox } from "../../../src/connect/connectors/capture/inbox.ts";
 import { mysql } from "../../../src/connect/connectors/mysql/mysql.ts";
 import { sqlSource } from "../../../src/connect/connectors/sql/source.ts";
 import {
@@ -43,6 +44,7 @@ for (const [name, find, start] of kinds) {
     charsetTest(subjectOf(server));
     signTests(subjectOf(server));
     limitTest(server);
+    oddEventTests(subjectOf(server), name);
     keyTests(subjectOf(server));
     if (name !== "MySQL without GTIDs") gtidTest(subjectOf(server));
     if (name === "MariaDB") versioningTests(subjectOf(server));
@@ -58,6 +60,59 @@ function subjectOf(server: MysqlServer): Subject {
       `(WITH RECURSIVE s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < ${count}) SELECT n FROM s) s`,
     collatedText: "varchar(9) COLLATE utf8mb4_general_ci",
   };
+}
+
+function oddEventTests(subject: Subject, name: string): void {
+  /** A reading that has passed these statements. */
+  async function past(...statements: string[]): Promise<Reading> {
+    const config = { "table.exclude.list": ".*other", "skipped.operations": "none" };
+    await using trial = await trialOf(
+      subject,
+      `${items}; CREATE TABLE other (t text) ENGINE MyISAM`,
+      config,
+    );
+    const { reading, run } = trial;
+    await reading.run({ snapshotOnly: true });
+    for (const sql of [...statements, "INSERT INTO items VALUES (9, 0)"]) await failureOf(run(sql));
+    await (await reading.start()).until(() => story(reading).includes("c9"));
+    return reading;
+  }
+  const bulk = `INSERT INTO other SELECT repeat('x', 9000) FROM ${subject.numbers(50)}`;
+
+  test("a truncate is known behind comments and in any quotes", async () => {
+    const reading = await past(
+      "-- it's old\nTRUNCATE items",
+      "# old\nTRUNCATE/**/TABLE`items`",
+      'SET sql_mode = ANSI_QUOTES; TRUNCATE "items"',
+    );
+    const truncates = reading.events().filter(({ op }) => op === "t");
+    expect(truncates.map(({ source }) => source.table)).toEqual(["items", "items", "items"]);
+  });
+
+  test("the rows of other tables are signs of life", async () => {
+    using hear = spyOn(Inbox.prototype, "hear");
+    await past(bulk);
+    expect(hear.mock.calls.length).toBeGreaterThan(50);
+  });
+
+  test("changes that the server could not log are warned of, and leave no hole in the GTIDs", async () => {
+    const limit = "SET GLOBAL max_binlog_stmt_cache_size =";
+    const reading = await past(`${limit} 32768`, bulk, `${limit} DEFAULT`);
+    expect(reading.warnings.get("incident")).toContain("could not log");
+    expect(String(reading.offset!.gtids)).not.toMatch(/:.*:/);
+  });
+
+  test.if(name === "MariaDB")("a rollback in the log is warned of", async () => {
+    const reading =
+      await past(`BEGIN; DELETE FROM items; SAVEPOINT a; INSERT INTO items VALUES (2, 0);
+      INSERT INTO other VALUES (''); ROLLBACK TO a; COMMIT`);
+    expect(reading.warnings.get("rollback")).toContain("items may tell");
+  });
+
+  test.if(name !== "MariaDB")("a session's compressed transaction is a gap", async () => {
+    const sql = "SET binlog_transaction_compression = ON; DELETE FROM items";
+    expect(await failureOf(past(sql))).toContain("To read the tables anew");
+  });
 }
 
 function keyTests(subject: Subject): void {

@@ -41,6 +41,11 @@ export class Inbox<Item> {
     this.#wake?.();
   }
 
+  /** The server has sent something, if only what is of no interest. */
+  hear(): void {
+    this.#silenceMs = 0;
+  }
+
   /** Nothing more comes. The first call counts. */
   end(error: Error | null = null): void {
     this.#end ??= { error };

@@ -16,7 +16,7 @@ import { hasTable } from "./charset.ts";
 import { explained, patience } from "./connection.ts";
 import type { Offset } from "./offset.ts";
 import { tableFilter, type MysqlContext } from "./settings.ts";
-import { otherLibrary, type Zongji } from "./zongji.ts";
+import { otherLibrary, watchTypes, type Zongji } from "./zongji.ts";
 
 /** `pos` and `end`: where it lies in the present file. `timeMs`: in whole seconds. */
 export type Entry = { readonly pos: number; readonly end: number; readonly timeMs: number } & (
@@ -40,6 +40,8 @@ export type Entry = { readonly pos: number; readonly end: number; readonly timeM
       readonly rows: readonly RowChange[];
     }
   | { readonly kind: "commit" }
+  /** The server says that its log lacks changes. */
+  | { readonly kind: "incident" }
   /** Comes first: whose log this is. */
   | { readonly kind: "server"; readonly id: number }
   /** A new file, or a sign of life: the server has sent all before `end` of `file`. */
@@ -53,6 +55,12 @@ const heartbeatNs = 1e9;
 const silenceMsMax = 60_000;
 /** ER_SOURCE_FATAL_ERROR_READING_BINLOG */
 const unreadableLog = 1_236;
+const incidentType = 26;
+/** The types of events that the library cannot read, with the settings that make them. */
+const unreadableTypes = new Map([
+  [39, "binlog_row_value_options"],
+  [40, "binlog_transaction_compression"],
+]);
 /** They change no rows. Events are told by the names of their classes, which a bundler may change. */
 const idleEvents =
   /^(Format|PreviousGtids|IntVar|RowsQuery|AnnotateRows|BinlogCheckpoint|MariadbGtidList|StartEncryption|Unknown)$/;
@@ -60,6 +68,8 @@ const idleEvents =
 export class Binlog {
   readonly entries: Inbox<Entry>;
   readonly #reader: ZongJi;
+  /** Of the event that is being read. */
+  #type = 0;
 
   /** Starts the stream. */
   constructor(
@@ -95,9 +105,10 @@ export class Binlog {
     // The library's second connection is idle, and its end would be told as the stream's.
     reader.ctrlConnection?.query("SET wait_timeout = 2147483", () => {});
     reader.on("error", fail);
+    watchTypes(reader, (type) => this.#hear(type));
     reader.on("binlog", (event) => {
       try {
-        const entry = entryOf(event, reader);
+        const entry = entryOf(event, reader, this.#type);
         hasBegun ||= entry?.kind === "begin";
         if (entry !== null) this.entries.push(entry, event.size + 100);
       } catch (error) {
@@ -112,6 +123,17 @@ export class Binlog {
     this.#reader.stop();
     // The driver only half closes it, which a server that is still writing does not notice.
     socket?.destroy();
+  }
+
+  #hear(type: number): void {
+    this.#type = type;
+    // Another table's transaction may take minutes to pass, and no heartbeat comes meanwhile.
+    this.entries.hear();
+    const setting = unreadableTypes.get(type);
+    if (setting !== undefined)
+      this.entries.end(
+        new GapError(`A change was logged by a session with ${setting} set, so it cannot be read`),
+      );
   }
 }
 
@@ -136,6 +158,7 @@ type Event<Name extends ReturnType<AnyBinlogEvent["getTypeName"]>> = BinlogEvent
 export function entryOf(
   event: AnyBinlogEvent,
   { tableMap: tables, useChecksum }: ZongJi,
+  type?: number,
 ): Entry | null {
   const end = event.nextPosition;
   const bytes = headerBytes + event.size + (useChecksum ? 4 : 0);
@@ -181,6 +204,7 @@ export function entryOf(
       return { ...at, kind: "place", file: binlogName, end: Number(position ?? end) };
     }
     default:
+      if (type === incidentType) return { ...at, kind: "incident" };
       if (idleEvents.test(name)) return null;
       throw otherLibrary(`has an unknown kind of event, ${name}`);
   }

@@ -34,6 +34,9 @@ interface Transaction {
   readonly serverId: number;
   /** How many of its rows were sent before this task; -1: not even its BEGIN. */
   readonly sent: number;
+  /** The same by table, if the offset tells it. */
+  readonly tableSent: Readonly<Record<string, number>> | null;
+  readonly tableRows: Record<string, number>;
   /** One statement without BEGIN and COMMIT. */
   isStandalone: boolean;
   events: TransactionEvents | null;
@@ -48,9 +51,12 @@ interface Captured {
   readonly isCovered: ((row: Row) => boolean) | undefined;
 }
 
-const namePattern = "(`(?:[^`]|``)+`|[^\\s.;`]+)";
+const quotedName = '`(?:[^`]|``)+`|"(?:[^"]|"")+"';
+const namePattern = `(${quotedName}|[^\\s.;\`"]+)`;
+/** A name may hold what looks like a comment. */
+const nameOrComment = /(`[^`]*`|"[^"]*")|\/\*(?!!).*?\*\/|(?:#|--(?=\s))[^\n]*/gs;
 const truncation = new RegExp(
-  `^TRUNCATE\\s+(?:TABLE\\s+)?(?:${namePattern}\\s*\\.\\s*)?${namePattern}`,
+  `^TRUNCATE\\s*(?:TABLE(?=[\\s\`"])\\s*)?(?:${namePattern}\\s*\\.\\s*)?${namePattern}`,
   "i",
 );
 
@@ -93,9 +99,12 @@ export class Changes {
   offset(): Offset {
     const open = this.#transaction;
     const offset = { ...this.#offset, gtids: this.#gtids?.toString() ?? null };
-    return open === null || open.rows <= open.sent
-      ? offset
-      : { ...offset, transaction: open.id, rows: open.rows };
+    if (open === null || (open.tableSent === null && open.rows <= open.sent)) return offset;
+    const counts = { ...open.tableSent };
+    for (const [id, rows] of Object.entries(open.tableRows))
+      counts[id] = Math.max(rows, counts[id] ?? 0);
+    const rows = Math.max(open.rows, open.sent);
+    return { ...offset, transaction: open.id, rows, tableRows: JSON.stringify(counts) };
   }
 
   /** Stops after each row that fills the batch, and waits where it must ask the catalogue. */
@@ -118,6 +127,7 @@ export class Changes {
       else if (entry.kind === "server") this.#meet(entry);
       else if (entry.kind === "begin") this.#begin(entry);
       else if (entry.kind === "commit") this.#commit(entry);
+      else if (entry.kind === "incident") this.#incident(entry);
       else if (this.#transaction === null)
         this.#offset = { ...this.#offset, file: entry.file, pos: entry.end };
       if (this.batch.isFull) yield;
@@ -137,12 +147,15 @@ export class Changes {
   #begin({ gtid, serverId, isStandalone, pos, timeMs }: EntryOf<"begin">): void {
     const id = gtid ?? `file=${this.#offset.file},pos=${pos}`;
     const sent = this.#offset.transaction === id ? this.#offset.rows : -1;
+    const { tableRows } = this.#offset;
     const origin = serverId ?? this.#options.server.id;
     this.#transaction = {
       id,
       gtid,
       serverId: origin,
       sent,
+      tableSent: sent >= 0 && tableRows ? (JSON.parse(tableRows) as Record<string, number>) : null,
+      tableRows: {},
       isStandalone: true,
       events: null,
       thread: null,
@@ -166,21 +179,35 @@ export class Changes {
     if (open.events !== null) this.batch.add(open.events.end());
     if (open.gtid !== null) this.#gtids?.add(open.gtid);
     // Another server may have the transaction that was sent in part at a later place.
-    const whole = open.sent < 0 ? {} : { transaction: null, rows: 0 };
+    const whole = open.sent < 0 ? {} : { transaction: null, rows: 0, tableRows: null };
     this.#offset = { ...this.#offset, pos: end, ...whole };
     this.#transaction = null;
     this.#tables.clear();
   }
 
+  /** No gap, for it names no table: it may be one that is not captured. */
+  #incident(entry: Entry): void {
+    this.#context.warn(
+      "incident",
+      `The server could not log some changes before ${this.#offset.file}:${entry.end}, and they make no events. Its error log says why`,
+    );
+    if (this.#transaction?.isStandalone) this.#commit(entry);
+  }
+
   async #statement(entry: EntryOf<"statement">): Promise<void> {
     const open = this.#transaction;
     if (open === null) return;
-    const sql = entry.sql.replaceAll(/\/\*[^!].*?\*\//gs, " ").trim();
-
-    if (/^(BEGIN|XA START)\b|\bSTART TRANSACTION$/i.test(sql) && open.isStandalone) {
+    const sql = entry.sql.replaceAll(nameOrComment, (_, name?: string) => name ?? " ").trim();
+    // The server writes these itself, the last behind a CREATE TABLE whose texts may hold a #.
+    if (/^(BEGIN|XA START)\b|\bSTART TRANSACTION$/i.test(entry.sql) && open.isStandalone) {
       open.thread = entry.thread;
       return this.#open(entry.timeMs);
     }
+    if (/^ROLLBACK\b/i.test(sql) && open.rows > 0)
+      this.#context.warn(
+        "rollback",
+        `The transaction ${open.id} was logged with a rollback, so events of ${Object.keys(open.tableRows).slice(0, 10).join(", ")} may tell of changes that were undone`,
+      );
     if (/^(COMMIT|ROLLBACK)$/i.test(sql)) return this.#commit(entry);
     if (/^(INSERT|UPDATE|DELETE|REPLACE|LOAD)\b/i.test(sql))
       this.#context.warn(
@@ -211,7 +238,12 @@ export class Changes {
     const { name, events, decode, isCovered } = this.#tables.get(tableId)!;
     const [before, after] = rows[row];
     open.rows += 1;
-    const wasSent = open.rows <= open.sent;
+    const { id } = events.table;
+    open.tableRows[id] = (open.tableRows[id] ?? 0) + 1;
+    const wasSent =
+      open.tableSent === null
+        ? open.rows <= open.sent
+        : open.tableRows[id] <= (open.tableSent[id] ?? 0);
     const source = sourceBlock(circumstances, name, row);
     events.change(
       wasSent ? this.#discarded : this.batch,
@@ -283,4 +315,4 @@ function gtidsOf({
 }
 
 const unquote = (name: string): string =>
-  name.startsWith("`") ? name.slice(1, -1).replaceAll("``", "`") : name;
+  /^[`"]/.test(name) ? name.slice(1, -1).replaceAll(name[0].repeat(2), name[0]) : name;

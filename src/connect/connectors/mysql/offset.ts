@@ -15,9 +15,12 @@ export type Offset = {
   /** Its GTID, or else its file and position. */
   readonly transaction: string | null;
   readonly rows: number;
+  /** JSON: `rows` by table, since the next task may capture other tables. Older offsets lack it. */
+  readonly tableRows?: string | null;
 };
 
-export function offsetOf({ gtids, serverId, file, pos, transaction, rows }: Position): Offset {
+export function offsetOf(position: Position): Offset {
+  const { gtids, serverId, file, pos, transaction, rows, tableRows } = position;
   if (typeof gtids !== "string" && (typeof file !== "string" || typeof pos !== "number"))
     throw new Error("Cannot read the offset: it needs gtids, or file and pos");
   return {
@@ -27,6 +30,7 @@ export function offsetOf({ gtids, serverId, file, pos, transaction, rows }: Posi
     pos: Number(pos ?? 0),
     transaction: typeof transaction === "string" ? transaction : null,
     rows: Number(rows ?? 0),
+    tableRows: typeof tableRows === "string" ? tableRows : null,
   };
 }
 

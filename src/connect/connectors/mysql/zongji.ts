@@ -60,3 +60,24 @@ function knownCollation(id: number): number {
   if (id >= 1_024 && id < 2_048) return id - 1_024;
   return wideCollations.find(({ start, end }) => id >= start && id < end)?.known ?? id;
 }
+
+interface Dump {
+  binlogData: (packet: { buffer: Uint8Array; offset: number }, connection: unknown) => unknown;
+}
+
+/** Tells each event's type code before it is read. The library is silent on other tables' events, and keeps no unknown one's code. */
+export function watchTypes(
+  reader: InstanceType<Zongji["default"]>,
+  tell: (type: number) => void,
+): void {
+  reader.on("ready", () => {
+    // Each reader has a class of its own.
+    const { prototype } = (reader as unknown as { BinlogClass: { prototype: Dump } }).BinlogClass;
+    const read = prototype.binlogData;
+    prototype.binlogData = function (packet, connection) {
+      // Behind the packet's status and the event's time.
+      tell(packet.buffer[packet.offset + 5]);
+      return read.call(this, packet, connection);
+    };
+  });
+}
