@@ -59,6 +59,7 @@ export function tableSuite(subject: Subject): void {
 
   test("a restored server is a gap, also when it has written past the offset", () =>
     restored(subject));
+  resumptionTests(subject);
 
   test("no batch has more topics than a commit takes", async () => {
     const names = Array.from({ length: 30 }, (_, at) => `t${at}`);
@@ -116,6 +117,54 @@ export function tableSuite(subject: Subject): void {
     await trial.run("INSERT INTO items VALUES (3, 0)");
     await (await reading.start()).until(() => story(reading).length >= 3);
     expect(story(reading)).toEqual(["r1", "c2", "c3"]);
+  });
+}
+
+function resumptionTests(subject: Subject): void {
+  const three = `${items}, (2, 0), (3, 0)`;
+
+  test("a repeated snapshot that is cut off tells of a delete ahead of it", async () => {
+    const config = { "snapshot.mode": "always", "max.batch.size": "1" };
+    await using trial = await trialOf(subject, three, config);
+    const { reading } = trial;
+    await reading.run({ snapshotOnly: true });
+    await reading.run({ batches: 1 });
+    await trial.run("DELETE FROM items WHERE id = 3");
+    await reading.run({ snapshotOnly: true });
+    expect(story(reading).join()).toBe("r1,r2,r3,r1,d3,r2");
+  });
+
+  test("a snapshot that is cut off without a primary key tells of a delete behind it", async () => {
+    const config = { "message.key.columns": ".*:id", "max.batch.size": "1" };
+    await using trial = await trialOf(subject, three.replace("PRIMARY KEY", ""), config);
+    const { reading, run } = trial;
+    if (subject.source.name === "postgres") await run("ALTER TABLE items REPLICA IDENTITY FULL");
+    await reading.run({ batches: 1 });
+    await run("DELETE FROM items WHERE id = 1");
+    await reading.run({ snapshotOnly: true });
+    expect(story(reading).join()).toBe("r1,d1,r2,r3");
+  });
+
+  test.each([
+    ["shrinks", ".*", ".*items"],
+    ["grows", ".*items", ".*"],
+  ])("a list of tables that %s amid a transaction leaves each row once", async (_, ...lists) => {
+    await using trial = await trialOf(
+      subject,
+      `${items}; CREATE TABLE other (id int PRIMARY KEY)`,
+      {
+        "table.include.list": lists[0],
+        "max.batch.size": "1",
+      },
+    );
+    const { reading, run } = trial;
+    await reading.run({ snapshotOnly: true });
+    await run(`BEGIN; INSERT INTO other VALUES (11), (12);
+      INSERT INTO items VALUES (2, 0), (3, 0), (4, 0), (5, 0), (6, 0); COMMIT`);
+    await reading.run({ batches: 3 });
+    reading.raw = { ...reading.raw, "table.include.list": lists[1] };
+    while (!story(reading).includes("c6")) await reading.run({ batches: 1 });
+    expect(story(reading).join().replace(",c11,c12", "")).toBe("r1,c2,c3,c4,c5,c6");
   });
 }
 

@@ -146,8 +146,9 @@ async function* follow(
     const progress = unfinished ?? noProgress;
     const view = await viewOf(context, database);
     if (offset !== null) {
-      // Before a snapshot that begins, all changes count: it would not tell of rows that were deleted.
-      const covered = unfinished ?? { snapshotTable: "\u{ffff}", snapshotKey: null };
+      // Where an earlier snapshot has sent the rows, all changes count: this one would not tell of those that were deleted.
+      const covered =
+        mode === "always" ? { snapshotTable: "\u{ffff}", snapshotKey: null } : progress;
       for await (const batch of database.stream(position, {
         end: view.position,
         progress: covered,

@@ -89,7 +89,7 @@ function tablesToRead(config: CaptureConfig, { tables, progress }: SnapshotPlan)
     .sort((one, other) => (one.id < other.id ? -1 : 1));
 }
 
-/** Which rows of a table a snapshot will not read any more; undefined: all of them. */
+/** Which rows of a table a snapshot may have sent, or will not read; undefined: all of them. */
 export function coverage(
   config: CaptureConfig,
   progress: Progress,
@@ -97,7 +97,8 @@ export function coverage(
 ): ((row: Row) => boolean) | undefined {
   const isRead = nameFilter(config["snapshot.include.collection.list"])(table.id);
   if (!isRead || table.id < progress.snapshotTable) return undefined;
-  if (table.id > progress.snapshotTable || progress.snapshotKey === null) return () => false;
+  if (table.id > progress.snapshotTable) return () => false;
+  if (progress.snapshotKey === null) return undefined;
   const order = new KeyOrder(table);
   const last = JSON.parse(progress.snapshotKey) as string[];
   return (row) => !order.isBehind(row, last);
