@@ -190,7 +190,8 @@ export const groupShapes = {
       to: {
         type: ["string", "object"],
         pattern: "^(earliest|latest)$",
-        description: "earliest, latest, or an object with one of these",
+        description:
+          "earliest, latest, or an object with one of these. A place before the log start means the log start",
         properties: {
           timestamp: {
             type: ["integer", "string"],

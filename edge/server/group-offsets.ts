@@ -193,10 +193,12 @@ async function movesOf(
   if ("ok" in stored) return stored;
   const targets = await targetsOf(call, { topic, to, bounds, stored });
   if ("ok" in targets) return targets;
-  return bounds.flatMap(({ partition }) => {
+  return bounds.flatMap(({ partition, logStartOffset }) => {
     const offset = targets.get(partition);
     const old = stored.get(partition) ?? null;
-    return offset === undefined ? [] : [{ topic, partition, old, new: offset }];
+    if (offset === undefined) return [];
+    // From before the log start Kafka's consumers jump to its end, by default.
+    return [{ topic, partition, old, new: Math.max(offset, logStartOffset) }];
   });
 }
 
@@ -239,7 +241,7 @@ async function targetsOf(
   if (shiftBy !== undefined)
     return each(({ partition, logStartOffset, highWatermark }) => {
       const moved = (stored.get(partition) ?? logStartOffset) + shiftBy;
-      return Math.min(Math.max(moved, logStartOffset), highWatermark);
+      return Math.min(moved, highWatermark);
     });
   if (group === undefined) return await offsetsAt(call, { topic, bounds, time: String(timestamp) });
   const copied = await offsetsOf(call, group, topic);

@@ -496,6 +496,16 @@ describe("offsets without membership", () => {
     expect(await offsets()).toEqual({ 0: 1 });
   });
 
+  test("move no further back than the log start", async () => {
+    const stale = { offsets: [{ topic: "orders", partition: 0, offset: 0 }] };
+    await node.ask("POST /v1/groups/audit/offsets", stale);
+    await node.ask("DELETE /v1/topics/orders/partitions/0/records?before=1");
+    for (const to of [{ offset: 0 }, { group: "audit" }]) {
+      expect(await move(to, { partitions: [0] })).toMatchObject({ items: [{ new: 1 }] });
+      expect(await offsets()).toEqual({ 0: 1 });
+    }
+  });
+
   test("move once, however often a partition is named", async () => {
     const moved = await move({ timestamp: 1 }, { partitions: [0, 0, 0] });
     expect(moved).toMatchObject({ items: [{ partition: 0, new: 0 }] });
