@@ -125,12 +125,20 @@ const sinkBehind = ({ name, lag, lagMs }: Group): Finding => ({
   advice: "A sink commits what its target has stored. See under Connectors whether it runs.",
 });
 
-const noMember = ({ lag, lagMs }: Group): Finding => ({
+const noMember = ({ lag, lagMs, partitions }: Group): Finding => ({
   severity: "bad",
   title: "Nobody reads for this group",
   measured: `It has no member. Waiting: ${counted(lag, "record")}, the oldest for ${duration(lagMs ?? 0)}.`,
-  advice: "Start its application. It goes on where it stopped.",
+  advice: restartAdvice(partitions),
 });
+
+function restartAdvice(partitions: Group["partitions"]): string {
+  const passed = partitions.find(
+    (row) => row.lag > 0 && (row.offset ?? Infinity) < row.logStartOffset,
+  );
+  if (passed === undefined) return "Start its application. It goes on where it stopped.";
+  return `Its offset in partition ${passed.partition} of ${passed.topic} was deleted from the log. Move it to the first record before you start its application: by their default auto.offset.reset, Kafka's consumers skip all that waits there.`;
+}
 
 const noMemberLately = (group: Group): Finding => ({
   ...noMember(group),

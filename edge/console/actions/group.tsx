@@ -81,7 +81,7 @@ export function MoveOffsets({ group }: { readonly group: Group }) {
   return (
     <ActionDialog
       title="Move offsets"
-      effect={obstacle ?? caveat ?? effectOf(group.name, moves)}
+      effect={obstacle ?? caveat ?? effectOf(group, moves)}
       confirm={obstacle === null ? group.name : undefined}
       request={
         obstacle === null && moves.length > 0 ? { method: "POST", path, body: { offsets } } : null
@@ -151,9 +151,14 @@ const columns: readonly Column<Move>[] = [
   },
 ];
 
-function effectOf(name: string, moves: readonly Move[]): string {
+function effectOf({ name, partitions }: Group, moves: readonly Move[]): string {
   if (moves.length === 0) return "The new offsets are shown here before anything is changed.";
-  const skipped = sum(moves.map((move) => Math.max(0, distanceOf(move))));
+  const own = partitions.filter(({ topic }) => topic === moves[0].topic);
+  const starts = new Map(own.map((row) => [row.partition, row.logStartOffset]));
+  const keptBefore = (move: Move) => move.new - (starts.get(move.partition) ?? 0);
+  const skipped = sum(
+    moves.map((move) => Math.max(0, Math.min(distanceOf(move), keptBefore(move)))),
+  );
   const again = sum(moves.map((move) => Math.max(0, -distanceOf(move))));
   const parts = [
     ...(again > 0 ? [`read ${counted(again, "record")} again`] : []),

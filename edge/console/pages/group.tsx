@@ -143,7 +143,7 @@ function LagOverTime({
 }
 
 function Findings({ group, rows }: { readonly group: Group; readonly rows: readonly Progress[] }) {
-  const [{ topic, partition, offset }] = furthestBehind(rows);
+  const [{ topic, partition, offset, logStartOffset }] = furthestBehind(rows);
   const path = v1(["topics", topic, "partitions", partition, "records"], {
     before: "latest",
     last: 500,
@@ -164,7 +164,9 @@ function Findings({ group, rows }: { readonly group: Group; readonly rows: reado
             {i > 0 || offset === null ? (
               <a href={`${href("topics", topic)}?partition=${partition}`}>Open the partition</a>
             ) : (
-              <a href={recordHref({ topic, partition, offset })}>Open the record</a>
+              <a href={recordHref({ topic, partition, offset: Math.max(offset, logStartOffset) })}>
+                Open the record
+              </a>
             )}
           </li>
         ))}
