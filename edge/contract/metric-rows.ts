@@ -95,7 +95,9 @@ export const metricRows: Readonly<Record<string, MetricRow>> = {
   rivulet_tier_uploaded_bytes_total: counter("Bytes written to the tier and read back"),
   rivulet_tier_downloaded_bytes_total: counter("Bytes read from the tier"),
   rivulet_tier_request_failures_total: counter("Requests to the tier that failed"),
-  rivulet_tier_task_failures_total: counter("Uploads, evictions and deletions to be tried again"),
+  rivulet_tier_task_failures_total: counter(
+    "Uploads, reads, evictions and deletions to be tried again",
+  ),
   rivulet_retention_failures_total: counter(
     "Partitions at which retention failed, and rounds left out",
   ),

@@ -167,7 +167,12 @@ export function totalLag(
   partitions: readonly GroupPartition[],
 ): Pick<GroupOverview, "lag" | "lagMs"> {
   const ages = partitions.flatMap(({ lagMs }) => lagMs ?? []);
-  const lagMs = ages.length === 0 && partitions.length > 0 ? null : Math.max(0, ...ages);
+  const longest = Math.max(0, ...ages);
+  // 0 would say that the group keeps up.
+  const isHidden = partitions.some(
+    (one) => one.lagMs === null && (one.lag > 0 || ages.length === 0),
+  );
+  const lagMs = longest === 0 && isHidden ? null : longest;
   return { lag: lagOf(partitions), lagMs };
 }
 

@@ -12,7 +12,7 @@ import type { ReplicaHost } from "../consensus/replica.ts";
 import { Fault, granted, type Refusal } from "../errors.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Partitions } from "../partition/partitions.ts";
-import { tieredEnd } from "../partition/tier-manifest.ts";
+import { tieredEnd, type TierObject } from "../partition/tier-manifest.ts";
 import { Buckets, type BucketsParts } from "../tier/buckets.ts";
 import { PartitionTiering, type TieringParts } from "../tier/partition-tiering.ts";
 import { TierReader } from "../tier/tier-reader.ts";
@@ -50,9 +50,10 @@ export function startRounds(
   const clusterId = () => controller.state.clusterId!;
   const leadsController = () => controller.leads;
   const buckets = new Buckets({ ...parts, stores, clusterId, leadsController, onFault });
-  const reader = new TierReader(buckets);
+  const rounds = new TierRounds({ ...parts, buckets, onFault, objectBytes, blockBytes });
+  const reader = new TierReader(buckets, rounds.readFailed.bind(rounds));
   partitions.tier.read = reader.block.bind(reader);
-  return new TierRounds({ ...parts, buckets, onFault, objectBytes, blockBytes });
+  return rounds;
 }
 
 export class TierRounds {
@@ -71,7 +72,8 @@ export class TierRounds {
   /** Why the last question for the metadata got no answer; null: it got one. */
   #unanswered: Refusal | null = null;
   #failures = 0;
-  #toldAt = -Infinity;
+  /** Apart, or a reader that keeps trying would hide why a step fails. */
+  readonly #toldAt = { step: -Infinity, read: -Infinity };
 
   constructor(parts: RoundsParts) {
     this.#parts = parts;
@@ -91,6 +93,17 @@ export class TierRounds {
       tier_request_failures_total: buckets.counters.failures,
       tier_task_failures_total: this.#failures,
     };
+  }
+
+  /** Counts and logs it, for queues, subscriptions and Kafka's clients try again in silence. Returns it with the object's offsets. */
+  readFailed(cause: Fault, logId: string, { firstOffset, nextOffset }: TierObject): Fault {
+    const [topicId, partition] = logId.split("/");
+    const topic = this.#parts.topics.byId(topicId);
+    if (topic === null) return cause;
+    const held = `offsets ${firstOffset} to ${nextOffset - 1} of ${topic.name}-${partition}`;
+    const fault = new Fault(cause.code, `${cause.message}. It holds ${held}`);
+    this.#report("read", fault);
+    return fault;
   }
 
   close(): void {
@@ -276,17 +289,21 @@ export class TierRounds {
   }
 
   async #attempt(step: () => Promise<void>): Promise<void> {
-    const { world, intervalMs, onFault } = this.#parts;
     try {
       if (!this.#isClosed) await step();
     } catch (error) {
       if (!(error instanceof Fault)) throw error;
-      if (this.#isClosed || overtaken.includes(error.code)) return;
-      this.#failures += 1;
-      if (world.monotonic() - this.#toldAt < intervalMs) return;
-      this.#toldAt = world.monotonic();
-      onFault(error);
+      this.#report("step", error);
     }
+  }
+
+  #report(kind: "step" | "read", fault: Fault): void {
+    const { world, intervalMs, onFault } = this.#parts;
+    if (this.#isClosed || overtaken.includes(fault.code)) return;
+    this.#failures += 1;
+    if (world.monotonic() - this.#toldAt[kind] < intervalMs) return;
+    this.#toldAt[kind] = world.monotonic();
+    onFault(fault);
   }
 }
 

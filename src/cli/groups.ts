@@ -79,7 +79,7 @@ function partitionRows(partitions: Group["partitions"]): readonly (readonly stri
     one.offset === null ? "-" : String(one.offset),
     String(one.highWatermark),
     String(one.lag),
-    one.lagMs === null ? "unknown: no leader tells" : one.lag === 0 ? "-" : timeText(one.lagMs),
+    one.lagMs === null ? "unknown: cannot be read" : one.lag === 0 ? "-" : timeText(one.lagMs),
   ]);
   return [["partition", "offset", "end", "lag", "waits"], ...rows];
 }

@@ -21,16 +21,21 @@ const requestsMax = 16;
 /** Under way or waiting. With more, a store that hangs would keep readers waiting for many timeouts. */
 const pendingMax = 4 * requestsMax;
 
+/** Hears of each request that has failed, and returns what its readers are told. */
+type Failed = (fault: Fault, logId: string, object: TierObject) => Fault;
+
 export class TierReader {
   readonly #buckets: Buckets;
+  readonly #failed: Failed;
   readonly #requests = new Semaphore(requestsMax);
   readonly #pending = new Map<string, Promise<Uint8Array>>();
   /** Least recently used first. */
   readonly #cache = new Map<string, Uint8Array>();
   #cacheBytes = 0;
 
-  constructor(buckets: Buckets) {
+  constructor(buckets: Buckets, failed: Failed) {
     this.#buckets = buckets;
+    this.#failed = failed;
   }
 
   /** A ReadTier. Cost: two requests, one with the index at hand, none for who reads on. */
@@ -44,7 +49,7 @@ export class TierReader {
     for (const object of objects) {
       if (!fits(object)) continue;
       if (isLost(object)) throw lostRecords(logId, object);
-      const index = await this.#cached(object.name, () => this.#buckets.index(logId, object));
+      const index = await this.#cached(object.name, () => this.#request(logId, object));
       const blocks = decodeIndex(index);
       const at = blocks.findIndex(fits);
       if (at < 0) continue;
@@ -60,7 +65,17 @@ export class TierReader {
 
   #block(logId: string, object: TierObject, block: IndexedBlock): Promise<Uint8Array> {
     const key = `${object.name}@${block.position}`;
-    return this.#cached(key, () => this.#buckets.block(logId, object, block));
+    return this.#cached(key, () => this.#request(logId, object, block));
+  }
+
+  /** Without a block: the index. */
+  async #request(logId: string, object: TierObject, block?: IndexedBlock): Promise<Uint8Array> {
+    try {
+      if (block === undefined) return await this.#buckets.index(logId, object);
+      return await this.#buckets.block(logId, object, block);
+    } catch (error) {
+      throw error instanceof Fault ? this.#failed(error, logId, object) : error;
+    }
   }
 
   async #cached(key: string, read: () => Promise<Uint8Array>): Promise<Uint8Array> {

@@ -1,7 +1,9 @@
 // A work queue over partitions of which some wait for a store that hangs.
 
 import { expect, setDefaultTimeout, test } from "bun:test";
+import { groupOverview } from "../../src/broker/group-overview.ts";
 import { granted } from "../../src/errors.ts";
+import { systemWorld } from "../../src/world.ts";
 import { batchOf } from "../broker/batches.ts";
 import { groupId, loadShares, usualLease } from "../shares/queue.ts";
 import { tiered, TieredSite } from "./tiered-site.ts";
@@ -46,4 +48,25 @@ test.each([
   site.run(60_000);
   work();
   expect(deliveries).toEqual(Array.from({ length: 24 }, () => 1));
+});
+
+test("a lost object that holds up one partition is logged with its offsets, and the queue does not look live", async () => {
+  using site = new TieredSite(1, 1);
+  const { broker } = site;
+  site.await(broker.topics.create({ name: "idle", replicas: [[1]] }));
+  site.fill(1);
+  site.untilEvicted();
+  site.eu.objects.clear();
+  const shares = await broker.shares();
+  const lease = () => site.await(shares.lease({ ...usualLease, topics: ["t", "idle"] }));
+  expect(lease()).toMatchObject({ records: [] });
+  const overview = site.await(groupOverview({ broker, world: systemWorld }, groupId));
+  expect({ overview, logged: site.faults[0] }).toMatchObject({
+    overview: { lag: 2, lagMs: null },
+    logged: expect.stringContaining("It holds offsets 0 to 1 of t-0"),
+  });
+
+  site.await(site.deleteBefore(broker, 2));
+  site.fill(1);
+  expect(lease()).toMatchObject({ records: { length: 2 } });
 });
