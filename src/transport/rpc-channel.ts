@@ -271,7 +271,7 @@ class LaneCalls implements RpcChannel {
     };
     const onTime = (): void => {
       if (isPatient && this.#isArriving(to, id)) timer = this.#world.setTimer(timeoutMs, onTime);
-      else giveUp(`an answer is wanted within ${timeoutMs} ms`);
+      else giveUp(`an answer is wanted within ${Math.round(timeoutMs)} ms`);
     };
     let timer = this.#world.setTimer(timeoutMs, onTime);
     const call: Outgoing = {
