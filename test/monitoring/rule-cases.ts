@@ -148,7 +148,7 @@ export const ruleCases: readonly RuleCase[] = [
     title: "every upload to the tier times out",
     series: [["rivulet_tier_task_failures_total", (at) => Math.floor(at / 150)]],
     seconds: 1_200,
-    fires: [["TierFailing", "", "Uploads to the tier, or deletions there, keep failing"]],
+    fires: [["TierFailing", "", "Uploads to the tier, or reads or deletions there, keep failing"]],
   },
   {
     title: "the tier was away for ten minutes",

@@ -66,3 +66,8 @@ test("rules are changed and switched off, for Prometheus too", async () => {
   expect(() => tunedRules(["NodeDwon=off"])).toThrow("did you mean NodeDown?");
   expect(() => tunedRules(["NodeDown.for=soon"])).toThrow("NAME.for=5m");
 });
+
+test("the step that saves a group's records shortens no topic's retention", () => {
+  const { steps } = rules.find(({ name }) => name === "ConsumerLosingRecords")!;
+  expect(steps.join().match(/retention.ms=-?\d+/g)).toEqual(["retention.ms=-1"]);
+});

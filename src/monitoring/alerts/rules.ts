@@ -144,9 +144,9 @@ export const rules: readonly Rule[] = [
     forSeconds: 5 * minutes,
     summary: "Retention is about to delete records that group {group} has not read",
     meaning:
-      "The oldest record that it has not read has used up four fifths of the topic's retention.ms. Once that is deleted, the group skips it. Only a group with members raises this, or that of a sink, deployed app, SQL query or subscription that is not paused or stopped.",
+      "The oldest record that it has not read has used up four fifths of the topic's retention.ms. Once that is deleted, the group skips it; Kafka's consumers, by their default auto.offset.reset, skip the partition's whole backlog. Only a group with members raises this, or that of a sink, deployed app, SQL query or subscription that is not paused or stopped.",
     steps: [
-      "`rivulet groups describe GROUP` shows the topic. Gain time first: `rivulet topics alter TOPIC --set retention.ms=1209600000` keeps two weeks.",
+      "`rivulet groups describe GROUP` shows the topic, and `rivulet topics describe TOPIC` its own retention.ms, if any: note it. Gain time first: `rivulet topics alter TOPIC --set retention.ms=-1` lets nothing expire by age. The disks fill meanwhile, so undo that once the group has caught up.",
       "Then go on as for ConsumerBehind.",
       "A group keeps its offsets in topics that it reads no more, and outlives its reader. If only those are behind, delete them or the group.",
     ],
@@ -211,12 +211,13 @@ export const rules: readonly Rule[] = [
     threshold: 0,
     unless: [noMajority],
     forSeconds: 15 * minutes,
-    summary: "Uploads to the tier, or deletions there, keep failing",
+    summary: "Uploads to the tier, or reads or deletions there, keep failing",
     meaning:
       "Records that are not uploaded stay on the disks, which fill. While the bucket is away, what only it holds cannot be read.",
     steps: [
       "`rivulet_tier_task_failures_total` in /metrics shows at which node. Its log says why.",
       "Most often the bucket, its credentials or the way to it must be mended. The work goes on by itself, and this ends five minutes later.",
+      "If an object is lost, put it back. Or give up its records and all before them: `DELETE /v1/topics/TOPIC/partitions/N/records?before=OFFSET`, with the offset behind the last that the log names.",
     ],
   },
   {
