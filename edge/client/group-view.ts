@@ -34,6 +34,7 @@ export interface GroupView extends Omit<GroupLag, "members" | "topics"> {
     readonly partition: number;
     /** Next offset wanted; null: nothing is committed. */
     readonly offset: number | null;
+    readonly logStartOffset: number;
     readonly highWatermark: number;
     readonly lag: number;
     readonly lagMs: number | null;

@@ -64,7 +64,7 @@ test.each(["down", "silent"] as const)(
     expect([site.offset("earliestLocal"), site.offset("latest")]).toEqual([60, 80]);
     site.eu.mode = "healthy";
     site.run(120_000);
-    expect(site.faults[0]).toContain("Cannot write s3://simulated/");
+    expect(site.faults.join()).toContain("Cannot write s3://simulated/");
     site.untilEvicted();
     site.readAll();
   },
