@@ -28,6 +28,8 @@ export interface ConnectorSpec {
 /** Stands for a hidden value; sent back, it means "as it is". */
 export const mask = "********";
 
+export const tasksMax = 256;
+
 export const groupOf = (name: string): string => `connect-${name}`;
 
 /** A dot would collide with an underscore, so it counts among the characters that need the hash. */
@@ -42,7 +44,12 @@ const converter = (of: string) => text({ doc: `How ${of} are written in the log.
 export const sharedSettings = {
   name: text({ required: true, doc: "The connector's name, unique in the cluster." }),
   "connector.class": text({ required: true, doc: "Its kind: a name, or a Java class's." }),
-  "tasks.max": int({ default: 1, min: 1, max: 256, doc: "At most so many tasks share the work." }),
+  "tasks.max": int({
+    default: 1,
+    min: 1,
+    max: tasksMax,
+    doc: "At most so many tasks share the work.",
+  }),
   "tasks.region": text({ doc: "The tasks run in this region while a node lives there." }),
   "key.converter": converter("keys"),
   "value.converter": converter("values"),

@@ -3,6 +3,7 @@
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { connect } from "../../edge/client/client.ts";
 import { parseConfig } from "../../src/connect/config.ts";
 import { httpSource } from "../../src/connect/connectors/http/source.ts";
 import { mongodbSettings } from "../../src/connect/connectors/mongodb/settings.ts";
@@ -11,6 +12,8 @@ import { select } from "../../src/connect/connectors/sql/database.ts";
 import { openFile } from "../../src/connect/connectors/sql/sqlite.ts";
 import { sqlSource } from "../../src/connect/connectors/sql/source.ts";
 import { readSource } from "../../src/connect/harness.ts";
+import { alterOffsets } from "../../src/connect/runtime/alter-offsets.ts";
+import { StoredOffsets } from "../../src/connect/runtime/offsets.ts";
 import { hiddenIn, reveal } from "../../src/connect/runtime/secrets.ts";
 import { openSqlite } from "../../src/journal/sqlite.ts";
 import { seal } from "../../src/sealed-secrets.ts";
@@ -171,4 +174,24 @@ test("a driver is given no file and no socket of the node's", () => {
 test("a node does not start with its secrets below --files", async () => {
   const jobs = { files: folder.path, secrets: join(folder.path, "secrets") };
   expect(await failureOf(startBroker({ jobs }))).toContain("Give --files a folder of its own");
+});
+
+test("strangers' records among a source's offsets neither stop a reset nor name endless tasks", async () => {
+  await using broker = await startBroker();
+  const client = connect(broker.url);
+  const stored = new StoredOffsets(client, "a");
+  await stored.create();
+  const forge = async (key: string, value: string) => {
+    await broker.send("__connect_offsets.a", [{ key, value }]);
+    return await stored.read();
+  };
+  for (const value of ['{"revision":0,"count":1e9}', "{}", "junk"])
+    expect((await forge('"tasks"', value)).tasks.count).toBe(256);
+  await forge('"tasks"', '{"revision":0,"count":1}');
+  for (const key of ["x", "{x", "{ }"]) expect((await forge(key, "junk")).all()).toEqual([]);
+  await forge("{}", "junk");
+  expect(() => stored.offsetOf()).toThrow("key {} in __connect_offsets.a");
+  const spec = { type: "source" } as never;
+  await alterOffsets(client, { name: "a", spec, tasks: 1, offsets: null });
+  expect((await stored.read()).offsetOf()).toBeNull();
 });

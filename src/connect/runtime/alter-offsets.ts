@@ -26,8 +26,11 @@ export async function alterOffsets(client: Client, asked: Alteration): Promise<v
   await stored.create();
   await stored.fenceTasks(Math.max(asked.tasks, (await stored.read()).tasks.count));
   await stored.read();
-  const all = await offsetsOf(client, asked);
-  const wanted = asked.offsets ?? all.map(({ partition }) => ({ partition, offset: null }));
+  const all =
+    asked.spec.type === "source"
+      ? stored.partitions()
+      : (await offsetsOf(client, asked)).map(({ partition }) => partition);
+  const wanted = asked.offsets ?? all.map((partition) => ({ partition, offset: null }));
   if (asked.spec.type === "source") {
     const records = wanted.map(({ partition, offset }) => stored.record(partition, offset));
     if (records.length > 0) await client.atomically(records);

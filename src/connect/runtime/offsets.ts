@@ -8,11 +8,14 @@
 
 import { RivuletError, type AtomicRecord, type Client } from "../../../edge/client/client.ts";
 import type { Start } from "../../../edge/client/client.ts";
+import { parseAnyNames } from "../../bytes/numeric-names.ts";
 import { codes, Fault, type Code } from "../../errors.ts";
 import { fenceIdOf } from "../../jobs/fence.ts";
-import { groupOf, offsetsTopicOf } from "../connector-spec.ts";
+import { groupOf, offsetsTopicOf, tasksMax } from "../connector-spec.ts";
 import type { Origin } from "../data.ts";
 import { positionKey, type Position } from "../plugin.ts";
+
+const unreadable = Symbol("no JSON");
 
 export class StoredOffsets {
   readonly #client: Client;
@@ -27,25 +30,32 @@ export class StoredOffsets {
     this.#topic = offsetsTopicOf(name);
   }
 
+  /** Whoever may write the topic can forge it, and each task that it counts costs a transactional id. */
   get tasks(): { readonly revision: number; readonly count: number } {
-    return (this.#values.get('"tasks"') as StoredOffsets["tasks"]) ?? { revision: 0, count: 1 };
+    if (!this.#values.has('"tasks"')) return { revision: 0, count: 1 };
+    const stored = Object(this.#values.get('"tasks"')) as StoredOffsets["tasks"];
+    const isSound = Number.isInteger(stored.count) && stored.count <= tasksMax;
+    return isSound ? stored : { revision: 0, count: tasksMax };
   }
 
   get rewinds(): number {
-    return (this.#values.get('"rewinds"') as number | undefined) ?? 0;
+    return (this.#valueOf('"rewinds"') as number | undefined) ?? 0;
   }
 
   offsetOf(partition: Position = {}): Position | null {
-    return (this.#values.get(positionKey(partition)) as Position | undefined) ?? null;
+    return (this.#valueOf(positionKey(partition)) as Position | undefined) ?? null;
+  }
+
+  /** The parts of the source that have an offset, readable or not. Keys that no task writes are left out. */
+  partitions(): Position[] {
+    return [...this.#values.keys()].flatMap((key) => {
+      const partition = Object(orUnreadable(() => parseAnyNames(key))) as Position;
+      return key.startsWith("{") && positionKey(partition) === key ? [partition] : [];
+    });
   }
 
   all(): { readonly partition: Position; readonly offset: Position }[] {
-    return [...this.#values]
-      .filter(([key]) => key.startsWith("{"))
-      .map(([key, offset]) => ({
-        partition: JSON.parse(key) as Position,
-        offset: offset as Position,
-      }));
+    return this.partitions().map((partition) => ({ partition, offset: this.offsetOf(partition)! }));
   }
 
   /** null forgets it. */
@@ -68,8 +78,13 @@ export class StoredOffsets {
       const page = await this.#page(end === null ? 0 : 1_000);
       if (page === null) break;
       for (const record of page.records) {
-        if (record.toJSON().value === null) this.#values.delete(record.key as string);
-        else this.#values.set(record.key as string, record.json());
+        if (typeof record.key !== "string") continue;
+        if (record.toJSON().value === null) this.#values.delete(record.key);
+        else
+          this.#values.set(
+            record.key,
+            orUnreadable(() => record.json()),
+          );
       }
       this.#from = { cursor: page.cursor };
       end ??= page.partitions[0].highWatermark;
@@ -87,6 +102,13 @@ export class StoredOffsets {
     await Promise.all(each);
   }
 
+  #valueOf(key: string): unknown {
+    const value = this.#values.get(key);
+    if (value !== unreadable) return value;
+    const detail = `Cannot read the value of key ${key} in ${this.#topic}: it must be JSON. Write it anew`;
+    throw new Fault("invalid_record", detail);
+  }
+
   #page(waitMs: number) {
     const how = {
       from: this.#from,
@@ -95,6 +117,14 @@ export class StoredOffsets {
       waitMs,
     } as const;
     return this.#client.read(this.#topic, how).catch(unless("unknown_topic_or_partition"));
+  }
+}
+
+function orUnreadable(parse: () => unknown): unknown {
+  try {
+    return parse();
+  } catch {
+    return unreadable;
   }
 }
 
