@@ -76,6 +76,8 @@ export async function removeSigningKey(
   const others = signingKeysOf(security, key.name).filter((one) => one !== key);
   const changed = await replace(security, key.name, others);
   if (changed.ok) security.audit.changed(by, "signing_key.remove", key);
+  // Another key of that name came or went meanwhile.
+  else if (changed.code === "precondition_failed") return await removeSigningKey(security, by, id);
   return changed;
 }
 

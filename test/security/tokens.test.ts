@@ -5,6 +5,7 @@ import {
   createLocalJWKSet,
   decodeJwt,
   exportJWK,
+  exportSPKI,
   generateKeyPair,
   jwtVerify,
   SignJWT,
@@ -15,6 +16,7 @@ import { connect, renewing } from "../../edge/client/client.ts";
 import { anonymous } from "../../src/authorize.ts";
 import { newNodeKey } from "../../src/node-key.ts";
 import { Freshness } from "../../src/security/freshness.ts";
+import { removeSigningKey, signingKeysOf } from "../../src/security/signing-keys.ts";
 import { TokenCache } from "../../src/security/token-cache.ts";
 import { Tokens } from "../../src/security/tokens.ts";
 import { systemWorld, withWallClock } from "../../src/world.ts";
@@ -304,4 +306,11 @@ test("a node that has not caught up does not refuse an unknown key or signer for
   heard.resolve({ ok: true });
   expect(await early).toMatchObject({ code: "security_metadata_stale" });
   expect(await statuses()).toEqual([401, 401, 401]);
+});
+
+test("two signing keys of one name can be revoked at once", async () => {
+  const publicKey = await exportSPKI((await generateKeyPair("Ed25519")).publicKey);
+  const { id } = await shop.ask(shop.admin, "POST /v1/keys", { name: "shop", publicKey });
+  await Promise.all([id, shop.keyId].map((one) => removeSigningKey(shop.security, anonymous, one)));
+  expect(signingKeysOf(shop.security, "shop")).toEqual([]);
 });
