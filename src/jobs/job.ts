@@ -86,6 +86,8 @@ export interface JobsChange {
 export interface Transient extends Pick<NewJob, "kind" | "principal" | "narrowed"> {
   /** The caller's, for ACLs by host. Left out: loopback, where the Worker is. */
   readonly host?: string;
+  /** Of the caller's token, for the audit log. */
+  readonly subject?: string | null;
   /** It goes on until its caller leaves. */
   readonly isLasting?: boolean;
 }

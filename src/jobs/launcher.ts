@@ -47,10 +47,10 @@ export class Launcher {
   /** Rejects when the node stops, or the system has no port or process to give. */
   async start(launch: Launch): Promise<Run> {
     const { security, permissions } = this.#parts;
-    const { kind, task, principal, narrowed = null, clientId, host } = launch;
+    const { kind, task, principal, narrowed = null, subject = null, clientId, host } = launch;
     const { url } = await this.#listen();
     const child = this.#child(launch.processName);
-    const grant = security.grant({ principal, narrowed, clientId, actsFrom: host });
+    const grant = security.grant({ principal, narrowed, subject, clientId, actsFrom: host });
     const authorization = `Bearer ${grant.key}`;
     this.#authorizations.add(authorization);
     const run = child.start({ kind, url, key: grant.key, permissions, task }, launch);

@@ -170,7 +170,7 @@ export class Security {
   }
 
   /** A key with the principal's rights for a task of a job: it works at this node alone, until it is revoked. */
-  grant(holder: Pick<Credential, "principal" | "clientId" | "narrowed" | "actsFrom">): {
+  grant(holder: Pick<Credential, "principal" | "clientId" | "narrowed" | "actsFrom" | "subject">): {
     readonly key: string;
     revoke(): void;
   } {

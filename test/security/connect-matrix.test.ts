@@ -53,7 +53,12 @@ test("a connector has the rights of who made it, and no more", async () => {
 }, 60_000);
 
 test("a task's key ends with it", async () => {
-  const grant = node.security.grant({ principal: "User:admin", clientId: "t", narrowed: null });
+  const grant = node.security.grant({
+    principal: "User:admin",
+    subject: null,
+    clientId: "t",
+    narrowed: null,
+  });
   expect((await node.send(grant.key, "GET /v1/topics")).status).toBe(200);
   grant.revoke();
   expect((await node.send(grant.key, "GET /v1/topics")).status).toBe(401);

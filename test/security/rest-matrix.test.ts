@@ -125,7 +125,12 @@ test("a token for some keys of a topic opens nothing here", async () => {
     topic: "hidden",
     key: "k",
   }));
-  const { key } = node.security.grant({ principal: "User:admin", clientId: "page", narrowed });
+  const { key } = node.security.grant({
+    principal: "User:admin",
+    subject: null,
+    clientId: "page",
+    narrowed,
+  });
   for (const path of ["fetch/hidden/0/0", "produce/hidden/x"])
     expect((await send(key, "GET", `/compat/upstash/${path}`)).status).toBe(403);
 });

@@ -155,7 +155,10 @@ test("a token's read or write lets it run SQL, unless the row has a key or names
   const writer = await holding({ do: "write", topic: "orders" });
   const reader = await holding({ do: "read", topicPrefix: "ord" });
   const [insert, select] = ["INSERT INTO orders VALUES ('ann', 1)", "SELECT n FROM orders"];
+  using audited = spyOn(shop.security.audit, "decided");
   await writer.rows(insert);
+  const [caller] = audited.mock.calls.find(([, { action }]) => action === "write")!;
+  expect(caller.subject).toBe("ann");
   await reader.until(select, [[1]]);
   expect(await reader.refusal(insert)).toContain("may not write topic");
   expect(await writer.refusal(select)).toContain("may not read topic");

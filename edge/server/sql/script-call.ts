@@ -40,13 +40,13 @@ export class ScriptCall {
     const { broker, world, options, closing } = call.services;
     if (options.jobs === undefined || options.views === undefined)
       throw new Fault("not_found", "A door without a node runs no SQL");
-    const { principal, narrowed, host } = call.caller;
+    const { principal, narrowed, host, subject } = call.caller;
     return {
       broker,
       world,
       jobs: await options.jobs(),
       views: options.views,
-      owner: { principal, narrowed, host },
+      owner: { principal, narrowed, host, subject },
       rights: {
         may: (action, name) => call.may(action, { type: "topic", name }),
         demand: (action, name) => void granted(call.forbidden(action, { type: "topic", name })),

@@ -17,7 +17,7 @@ import {
 } from "../catalogue.ts";
 import { fail } from "../errors.ts";
 
-export type Owner = Pick<Transient, "principal" | "narrowed" | "host">;
+export type Owner = Pick<Transient, "principal" | "narrowed" | "host" | "subject">;
 
 const kind = "sql";
 
