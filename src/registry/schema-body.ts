@@ -2,6 +2,7 @@
 
 import type { Content } from "./content.ts";
 import type { SchemaSource, SchemaType } from "./format.ts";
+import { contextOf, qualify } from "./subject-names.ts";
 
 export interface SchemaBody extends Pick<Content, "schema" | "references"> {
   /** Left out: AVRO. */
@@ -18,13 +19,14 @@ export async function fetchSource(
 ): Promise<SchemaSource> {
   const references: { name: string; text: string }[] = [];
   const names = new Set<string>();
-  const visit = async (from: SchemaBody): Promise<void> => {
+  const visit = async (from: SchemaBody, context?: string): Promise<void> => {
     for (const { name, subject, version } of from.references ?? []) {
       if (names.has(name)) continue;
       names.add(name);
-      const path = `/subjects/${encodeURIComponent(subject)}/versions/${version}?deleted=true`;
+      const qualified = qualify(subject, context);
+      const path = `/subjects/${encodeURIComponent(qualified)}/versions/${version}?deleted=true`;
       const target = (await ask(path)) as SchemaBody;
-      await visit(target);
+      await visit(target, contextOf(qualified));
       references.push({ name, text: target.schema });
     }
   };

@@ -18,7 +18,8 @@ export interface SubjectOptions {
 
 /** `T` is the caller's word; `rivulet schema types` writes it. Under `drive()` records are plain JSON. */
 export function subject<T = unknown>(name: string, { version }: SubjectOptions = {}): Serde<T> {
-  const readers = new Map<number, Registered | Error>();
+  /** An unknown id is not kept: it may be given later. */
+  const readers = new Map<number, Registered>();
   let writer: Registered | undefined;
   let standIn: Serde<T> | undefined;
   return {
@@ -32,17 +33,22 @@ export function subject<T = unknown>(name: string, { version }: SubjectOptions =
     },
     decode(payload) {
       if (standIn !== undefined) return standIn.decode(payload);
-      const reader = readers.get(idIn(payload));
-      if (reader === undefined)
+      const id = idIn(payload);
+      if (id === 0)
         throw new TypeError(`Cannot read a record of ${name}: it must begin with a schema's id`);
-      if (reader instanceof Error) throw reader;
+      const reader = readers.get(id);
+      if (reader === undefined)
+        throw new TypeError(`Cannot read a record: the registry has no schema ${id}`);
       return decodeWithOrigin(reader, bytesOf(payload).subarray(schemaPrefixBytes)) as T;
     },
     schemas: {
       async prepareToRead(payloads, registry) {
         standIn = undefined;
-        for (const id of new Set(payloads.map(idIn)))
-          if (id > 0 && !readers.has(id)) readers.set(id, await readerOf(id, registry));
+        for (const id of new Set(payloads.map(idIn))) {
+          if (id === 0 || readers.has(id)) continue;
+          const reader = await readerOf(id, registry);
+          if (reader !== null) readers.set(id, reader);
+        }
       },
       async prepareToWrite(registry) {
         standIn = undefined;
@@ -63,12 +69,12 @@ function idIn(payload: Encoded): number {
 }
 
 /** An id that the registry does not know is the record's fault, and must not hold up the records around it. */
-async function readerOf(id: number, registry: Registry): Promise<Registered | Error> {
+async function readerOf(id: number, registry: Registry): Promise<Registered | null> {
   try {
     return { id, codec: await codecOf((await registry(`/schemas/ids/${id}`)) as Stored, registry) };
   } catch (cause) {
     if ((cause as { status?: number }).status !== 404) throw cause;
-    return new TypeError(`Cannot read a record: the registry has no schema ${id}`, { cause });
+    return null;
   }
 }
 

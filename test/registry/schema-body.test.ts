@@ -2,8 +2,9 @@ import { expect, test } from "bun:test";
 import { connect } from "../../edge/client/client.ts";
 import { fetchSource } from "../../src/registry/schema-body.ts";
 import { MemoryRegistry } from "../../src/sql/memory-registry.ts";
-import { fetchSchema, register } from "../../src/sql/plan/schemas.ts";
+import { fetchSchema, register, SchemaCache } from "../../src/sql/plan/schemas.ts";
 import { registryOf } from "../../src/streams/runtime/registry-calls.ts";
+import { subject as serdeOf } from "../../src/streams/subject.ts";
 import { startBroker } from "../../src/testing/index.ts";
 
 const to = (name: string) => [{ name, subject: name, version: 1 }];
@@ -35,4 +36,56 @@ test("fetchSource() follows a cycle once", async () => {
     return registry.call(path);
   });
   expect(references.map(({ text }) => text)).toEqual(["B", "A"]);
+});
+
+function inMemory() {
+  const registry = new MemoryRegistry();
+  return { registry, ask: (path: string) => registry.call(path), cache: new SchemaCache() };
+}
+
+/** The Avro int 1. */
+const naming = (id: number) => Uint8Array.of(0, 0, 0, id >> 8, id, 2);
+
+test("a reference is in the context of the schema that has it", async () => {
+  const { registry, ask } = inMemory();
+  registry.add("b", { schema: "a namesake" });
+  registry.add(":.eu:b", { schema: "B" });
+  registry.add(":.eu:a", { schema: "A", references: to("b") });
+  const { references } = await fetchSource({ schema: "", references: to(":.eu:a") }, ask);
+  expect(references.map(({ text }) => text)).toEqual(["B", "A"]);
+});
+
+test("SQL keeps the schema of a record that waits, whatever later pages name", async () => {
+  const { registry, ask, cache } = inMemory();
+  const id = registry.add("a", { schema: "A" });
+  const junk = Array.from({ length: 1_001 }, (_, at) => naming(100 + at));
+  for (const page of [[naming(id)], junk, [null]]) await cache.learn(page, ask);
+  expect(cache.sourceOf(id)?.text).toBe("A");
+});
+
+test("SQL follows as many references as the registry takes", async () => {
+  const { registry, ask, cache } = inMemory();
+  registry.add("a", { schema: "A" });
+  const references = Array.from({ length: 1_000 }, (_, at) => ({ ...to("a")[0], name: `${at}` }));
+  const id = registry.add("b", { schema: "B", references });
+  await cache.learn([naming(id)], ask);
+  expect(cache.sourceOf(id)?.references).toHaveLength(1_000);
+});
+
+test("a reference that is gone spoils its records; a registry that is away spoils none", async () => {
+  const { registry, ask, cache } = inMemory();
+  const id = registry.add("a", { schema: "A", references: to("gone") });
+  await cache.learn([naming(id)], ask);
+  expect(cache.sourceOf(id)).toBeUndefined();
+  const away = () => Promise.reject(new Error("away"));
+  expect(await cache.learn([naming(id)], away).catch(String)).toContain("away");
+});
+
+test("an app reads by a schema whose id a record has named before it was given", async () => {
+  const { registry, ask } = inMemory();
+  const serde = serdeOf("a");
+  await serde.schemas!.prepareToRead([naming(1)], ask);
+  registry.add("a", { schema: '"int"' });
+  await serde.schemas!.prepareToRead([naming(1)], ask);
+  expect(serde.decode(naming(1))).toBe(1);
 });

@@ -21,8 +21,6 @@ export interface FetchedSchema {
   readonly body: SchemaBody;
 }
 
-const referencesMax = 256;
-
 export const subjectOf = (topic: string, part: "KEY" | "VALUE"): string =>
   `${topic}-${part.toLowerCase()}`;
 
@@ -51,12 +49,7 @@ export async function fetchSchema(
   const found = (await registry(path).catch(unlessAbsent)) as
     (SchemaBody & { id?: number }) | undefined;
   if (found === undefined) return undefined;
-  let asked = 0;
-  const source = await fetchSource(found, (reference) => {
-    if (++asked > referencesMax)
-      fail("limit_exceeded", `A schema may refer to ${referencesMax} others`);
-    return registry(reference);
-  });
+  const source = await fetchSource(found, registry);
   const { id, schema, references = [] } = found;
   return { id, source, body: { schema, schemaType: source.type, references } };
 }
@@ -68,12 +61,10 @@ function unlessAbsent(error: unknown): undefined {
   throw error;
 }
 
-/** So many schemas of records are remembered; beyond that all are forgotten between two pages. */
-const rememberedMax = 1_000;
-
 /** What a format asks for without waiting, fetched beforehand. One for each part of a topic. */
 export class SchemaCache {
-  readonly #sources = new Map<number, SchemaSource | undefined>();
+  /** None is forgotten: records of earlier pages may still wait in other partitions' queues. */
+  readonly #sources = new Map<number, SchemaSource>();
   #writtenId: number | undefined;
 
   readonly sourceOf = (id: number): SchemaSource | undefined => this.#sources.get(id);
@@ -81,18 +72,18 @@ export class SchemaCache {
   readonly idOf = (): number =>
     this.#writtenId ?? fail("invalid_format", "The schema to write with has not been registered");
 
-  /** An id that the registry does not know spoils its records, not the query. */
+  /** An id or a reference that the registry does not know spoils its records, not the query. */
   async learn(payloads: readonly InputRecord["value"][], registry: Registry): Promise<void> {
-    if (this.#sources.size > rememberedMax) this.#sources.clear();
     const asked = new Set<number>();
     for (const payload of payloads) {
       // Framed bytes that happen to be UTF-8 come as text.
       const id = schemaIdOf(
         typeof payload === "string" ? Buffer.from(payload.slice(0, 5)) : payload,
       );
-      if (id === undefined || this.#sources.get(id) !== undefined || asked.has(id)) continue;
+      if (id === undefined || this.#sources.has(id) || asked.has(id)) continue;
       asked.add(id);
-      this.#sources.set(id, (await fetchSchema(registry, `/schemas/ids/${id}`))?.source);
+      const found = await fetchSchema(registry, `/schemas/ids/${id}`).catch(unlessAbsent);
+      if (found !== undefined) this.#sources.set(id, found.source);
     }
   }
 
