@@ -43,6 +43,8 @@ function inMemory() {
   return { registry, ask: (path: string) => registry.call(path), cache: new SchemaCache() };
 }
 
+const away = () => Promise.reject(new Error("away"));
+
 /** The Avro int 1. */
 const naming = (id: number) => Uint8Array.of(0, 0, 0, id >> 8, id, 2);
 
@@ -77,7 +79,6 @@ test("a reference that is gone spoils its records; a registry that is away spoil
   const id = registry.add("a", { schema: "A", references: to("gone") });
   await cache.learn([naming(id)], ask);
   expect(cache.sourceOf(id)).toBeUndefined();
-  const away = () => Promise.reject(new Error("away"));
   expect(await cache.learn([naming(id)], away).catch(String)).toContain("away");
 });
 
