@@ -131,7 +131,7 @@ export class RowTail implements Tail {
       for (const { offset, key, json, cells } of changes) {
         this.#offsets[shard] = offset;
         if (room.filterMs <= 0) return rows;
-        const began = this.#world.monotonic();
+        const began = matches === undefined ? 0 : this.#world.monotonic();
         const isShown = json !== null && matches?.(cells) !== false;
         if (matches !== undefined) room.filterMs -= this.#world.monotonic() - began;
         room.changes -= 1;

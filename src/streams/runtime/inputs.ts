@@ -16,7 +16,7 @@ import {
   type TimedRecord,
 } from "./input-topic.ts";
 import { registryOf } from "./registry-calls.ts";
-import { isMark, lowestOf, type Mark } from "./stream-time.ts";
+import { isMark, type Mark } from "./stream-time.ts";
 import { Bell } from "./waiting.ts";
 
 export interface InputsOptions {
@@ -119,26 +119,30 @@ export class Inputs {
     return this.#failure === null ? this.#bell.wait(ms, signal) : Promise.resolve();
   }
 
-  /** Of the sources; a queue's head counts as dealt with. `now`: monotonic. */
+  /** Of the sources, by the rule of lowestOf(); a queue's head counts as dealt with. `now`: monotonic. */
   mark(now: number): Mark {
-    const marks: Mark[] = [];
+    let lowest = Infinity;
+    let highest = -1;
+    let isAnyIdle = false;
     for (const { partitions } of this.#timed)
-      for (const { head, time, quietSince } of partitions)
-        marks.push({
-          time: Math.max(time, head?.time ?? -1),
-          isIdle: head === undefined && now - quietSince >= idleMs,
-        });
-    const [mark, settled] = [lowestOf(marks), this.#settle(marks, now)];
-    if (mark.isIdle || !marks.some(({ isIdle }) => isIdle)) return mark;
+      for (const one of partitions) {
+        const { head } = one;
+        const time = Math.max(one.time, head?.time ?? -1);
+        highest = Math.max(highest, time);
+        if (head === undefined && now - one.quietSince >= idleMs) isAnyIdle = true;
+        else lowest = Math.min(lowest, time);
+      }
+    const settled = this.#settle(highest, now);
+    if (lowest === Infinity) return { time: highest, isIdle: true };
     // One write reaches its partitions one after another: the first would make the records of the idle ones late.
-    return { time: Math.min(mark.time, settled), isIdle: false };
+    return { time: isAnyIdle ? Math.min(lowest, settled) : lowest, isIdle: false };
   }
 
   /** Notes the highest time, and gives what that was `idleMs` ago. */
-  #settle(marks: readonly Mark[], now: number): number {
-    const [rises, last] = [this.#rises, this.#rises.at(-1)!];
-    const time = marks.reduce((highest, one) => Math.max(highest, one.time), last.time);
-    if (last.at === now) last.time = time;
+  #settle(time: number, now: number): number {
+    const rises = this.#rises;
+    const last = rises.at(-1)!;
+    if (last.at === now) last.time = Math.max(last.time, time);
     else if (time > last.time) rises.push({ at: now, time });
     while (rises.length > 1 && now - rises[1].at >= idleMs) rises.shift();
     return rises[0].time;
