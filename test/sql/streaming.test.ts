@@ -309,17 +309,6 @@ describe("the catalogue", () => {
     ]);
   });
 
-  test("lets a stream whose columns came from the registry write by its latest version after ALTER", async () => {
-    const theirs = "CREATE OR REPLACE STREAM theirs WITH (value_format='AVRO') AS SELECT id, total";
-    const sandbox = await shopWith(`${theirs} FROM orders;
-      CREATE STREAM s WITH (kafka_topic='THEIRS', value_format='AVRO'); ${theirs}, 1 AS \`b\`, 1 AS c FROM orders;
-      ALTER STREAM s ADD COLUMN b INT; INSERT INTO s (b) VALUES (2);`);
-    const schema = () => sandbox.catalogue.sources.get("S")!.topic!.valueFormat.schema;
-    expect(schema()?.source.text).toContain('"b"');
-    await sandbox.run("ALTER STREAM s ADD COLUMN `c` INT; INSERT INTO s (b) VALUES (3)");
-    expect(schema()).toBeUndefined();
-  });
-
   test("lets a query that is replaced go on with its id and its state", async () => {
     const sandbox = await shopWith(`
       CREATE TABLE out AS SELECT * FROM customers; INSERT INTO customers VALUES (1, 'de');

@@ -34,6 +34,7 @@ import {
   timestampOf,
   topicsFor,
   withDefaultWrapping,
+  withSchemaToWrite,
   type Part,
   type SchemaUse,
   type Stored,
@@ -234,7 +235,10 @@ function checkFit(columns: readonly Column[], { columns: wanted, format }: Schem
     );
 }
 
-export function insertSelect(statement: InsertSelect, context: Planning): ChangePlan {
+export async function insertSelect(
+  statement: InsertSelect,
+  context: Planning,
+): Promise<ChangePlan> {
   const given = readProperties(statement.properties, "insert");
   const sink = sourceNamed(context.catalogue.sources, statement.target);
   const name = printName(sink.name);
@@ -265,8 +269,11 @@ export function insertSelect(statement: InsertSelect, context: Planning): Change
     );
   if (context.catalogue.queries.has(id))
     fail("already_exists", `A query with the id ${id} exists already`);
+  const target = await withSchemaToWrite(sink as Stored, context);
   return change(`Created query with ID ${id}`, {
-    changes: [putQuery({ id, role: "insert", sink, ...queryOf(statement.query, step, context) })],
+    changes: [
+      putQuery({ id, role: "insert", sink: target, ...queryOf(statement.query, step, context) }),
+    ],
   });
 }
 

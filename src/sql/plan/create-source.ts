@@ -10,7 +10,6 @@ import {
   type PersistentQuery,
   type RecordFormat,
   type Source,
-  type SourceTopic,
 } from "../catalogue.ts";
 import { resolveType } from "../resolve-type.ts";
 import { fail } from "../errors.ts";
@@ -35,6 +34,7 @@ import {
   timestampOf,
   topicsFor,
   withDefaultWrapping,
+  withGrownSchema,
   type Part,
   type SchemaUse,
   type Stored,
@@ -257,32 +257,10 @@ export async function alterSource(
       "invalid_statement",
       `${printName(name)} is made by a query: add columns with CREATE OR REPLACE .. AS SELECT`,
     );
+  const text = `${old.text.replace(/;?$/, ";")}\n${context.text}`;
   const values = [...old.values, ...add.map(columnOf)];
-  const valueFormat = await grownFormat(old.topic, values, context);
-  const source: Stored = {
-    ...old,
-    text: `${old.text.replace(/;?$/, ";")}\n${context.text}`,
-    topic: { ...old.topic, valueFormat },
-    values,
-  };
+  const source = await withGrownSchema({ ...old, topic: old.topic, text, values }, context);
   checkColumns(source);
   checkStorage(source);
   return change(`${titleOf(kind)} ${printName(name)} altered`, { changes: [putSource(source)] });
-}
-
-/**
- * What wrote by its subject's schema goes on by the latest, if that has these columns. Else an INSERT registers one of
- * SQL's making, in upper case, which the topic's other readers and writers do not know.
- */
-async function grownFormat(
-  { name, valueFormat: { schema, ...format } }: SourceTopic,
-  values: readonly Column[],
-  context: Planning,
-): Promise<RecordFormat> {
-  const latest = schema && (await latestSchema(name, "VALUE", context));
-  if (latest === undefined || latest.source.type !== schema?.source.type) return format;
-  const found = inferColumns(latest.source, { ...format, isKey: false, keepsCase: true });
-  const names = new Set(found.flatMap((field) => [field.name, field.name.toUpperCase()]));
-  const fits = values.every((column) => names.has(column.name));
-  return fits ? { ...format, schema: { id: latest.id!, source: latest.source } } : format;
 }

@@ -9,7 +9,7 @@ import type { Expression, InsertValues } from "../syntax.ts";
 import { BIGINT, type Column, type Row, type Value } from "../types.ts";
 import { RecordCodec } from "./records.ts";
 import type { Environment } from "./steps.ts";
-import type { Stored } from "./storage.ts";
+import { withSchemaToWrite, type Stored } from "./storage.ts";
 
 export interface GivenRow {
   readonly key: Row;
@@ -30,7 +30,7 @@ export function insertValues(
   const given = rows.map((values) => givenRow(source, { columns, values }, context.environment));
   const topic = source.topic.name;
   const records: InsertPlan["records"] = async (now) => {
-    const codec = new RecordCodec(source);
+    const codec = new RecordCodec(await withSchemaToWrite(source, context));
     await codec.prepareToWrite(context.registry);
     return given.map(({ key, value, time }) => ({
       topic,

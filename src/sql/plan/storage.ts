@@ -6,6 +6,7 @@ import {
   checkFormat,
   formatTraits,
   inferColumns,
+  isBare,
   schemaToRegister,
   type FormatSpec,
 } from "../formats/format.ts";
@@ -122,6 +123,39 @@ export const latestSchema = (
   { registry }: Pick<Planning, "registry">,
 ): Promise<FetchedSchema | undefined> =>
   fetchSchema(registry, `/subjects/${encodeURIComponent(subjectOf(topic, part))}/versions/latest`);
+
+/** One that writes by a registered schema, and has got columns since, goes on by its subject's latest if that has them all. */
+export async function withGrownSchema(source: Stored, context: Planning): Promise<Stored> {
+  if (columnWithoutField(source) === undefined) return source;
+  const { name, valueFormat: format } = source.topic;
+  const latest = await latestSchema(name, "VALUE", context);
+  if (latest === undefined || latest.source.type !== format.schema?.source.type) return source;
+  const valueFormat = { ...format, schema: { id: latest.id!, source: latest.source } };
+  const grown = { ...source, topic: { ...source.topic, valueFormat } };
+  return columnWithoutField(grown) === undefined ? grown : source;
+}
+
+/** Throws SqlError while no version has its columns: the topic's other readers would not know a schema of SQL's making. */
+export async function withSchemaToWrite(source: Stored, context: Planning): Promise<Stored> {
+  const grown = await withGrownSchema(source, context);
+  const column = columnWithoutField(grown);
+  if (column === undefined) return grown;
+  return fail(
+    "invalid_format",
+    `Cannot write to ${printName(source.name)}: its schema has no field for ${printName(column.name)}. Register a version of ${subjectOf(source.topic.name, "VALUE")} with all its columns, or list them in CREATE OR REPLACE to have one made`,
+  );
+}
+
+/** Names match as in structShape(). */
+function columnWithoutField(source: Stored): Column | undefined {
+  const spec = specOf(source, "VALUE");
+  if (spec.schema === undefined || isBare(spec)) return undefined;
+  const fields = inferColumns(spec.schema.source, { ...spec, keepsCase: true });
+  const names = new Set(fields.flatMap(({ name }) => [name, name.toUpperCase()]));
+  return source.values.find(
+    ({ name }) => !names.has(name) && !names.has(name.replaceAll(".", "_")),
+  );
+}
 
 /** What a source's part is to have in the registry, if anything. */
 export function schemasOf(source: Stored, part: Part, byId: SchemaUse | undefined): NewSchema[] {

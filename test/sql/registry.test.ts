@@ -1,0 +1,22 @@
+// SQL as a client of the schema registry.
+
+import { expect, test } from "bun:test";
+import { Sandbox } from "../../src/sql/sandbox.ts";
+import { orders } from "./node-sql.ts";
+
+test("after ALTER, a stream whose columns came from the registry writes by the latest version, or not at all", async () => {
+  const theirs =
+    "CREATE OR REPLACE STREAM theirs WITH (value_format='AVRO') AS SELECT customer, total";
+  const sandbox = new Sandbox();
+  await sandbox.run(`${orders} ${theirs} FROM orders;
+      CREATE STREAM s WITH (kafka_topic='THEIRS', value_format='AVRO'); ${theirs}, 1 AS \`b\`, 1 AS c FROM orders;
+      ALTER STREAM s ADD COLUMN b INT; INSERT INTO s (b) VALUES (2);`);
+  const schema = () => sandbox.catalogue.sources.get("S")!.topic!.valueFormat.schema;
+  expect(schema()?.source.text).toContain('"b"');
+  await sandbox.run("ALTER STREAM s ADD COLUMN `d` INT");
+  for (const rest of ["(b) VALUES (3)", "SELECT * FROM s WHERE b < 0"])
+    await expect(sandbox.run(`INSERT INTO s ${rest}`)).rejects.toThrow("no field for `d`");
+  await sandbox.run(`${theirs}, 1 AS \`b\`, 1 AS c, 1 AS \`d\` FROM orders;
+      INSERT INTO s (b) VALUES (3); ALTER STREAM s ADD COLUMN \`c\` INT`);
+  await expect(sandbox.run("INSERT INTO s (b) VALUES (4)")).rejects.toThrow("no field for `c`");
+});
