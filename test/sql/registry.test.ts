@@ -1,7 +1,9 @@
 // SQL as a client of the schema registry.
 
 import { expect, test } from "bun:test";
+import { register } from "../../src/sql/plan/schemas.ts";
 import { Sandbox } from "../../src/sql/sandbox.ts";
+import { registryOf } from "../../src/streams/runtime/registry-calls.ts";
 import { orders } from "./node-sql.ts";
 
 test("after ALTER, a stream whose columns came from the registry writes by the latest version, or not at all", async () => {
@@ -19,4 +21,16 @@ test("after ALTER, a stream whose columns came from the registry writes by the l
   await sandbox.run(`${theirs}, 1 AS \`b\`, 1 AS c, 1 AS \`d\` FROM orders;
       INSERT INTO s (b) VALUES (3); ALTER STREAM s ADD COLUMN \`c\` INT`);
   await expect(sandbox.run("INSERT INTO s (b) VALUES (4)")).rejects.toThrow("no field for `c`");
+});
+
+test.each([
+  [403, "topic_authorization_failed"],
+  [422, "invalid_format"],
+  [429, "throttling_quota_exceeded"],
+])("the registry's %d is told as %s", async (status, code) => {
+  const client = { fetch: () => Promise.resolve(Response.json({}, { status })) };
+  const registry = registryOf(client, new AbortController().signal);
+  await expect(register(registry, { subject: "s", body: { schema: "" } })).rejects.toMatchObject({
+    code,
+  });
 });

@@ -30,13 +30,14 @@ export const newSchema = (subject: string, { text, type }: SchemaSource): NewSch
   body: { schema: text, schemaType: type },
 });
 
-/** Gives its id. Throws SqlError (invalid_format) if it does not fit the subject's earlier versions. */
+/** Gives its id. Throws SqlError (invalid_format) if the subject does not take it. */
 export async function register(registry: Registry, { subject, body }: NewSchema): Promise<number> {
   try {
     const answer = await registry(`/subjects/${encodeURIComponent(subject)}/versions`, body);
     return (answer as { id: number }).id;
   } catch (error) {
-    if (statusOf(error) === 409) fail("invalid_format", messageOf(error));
+    if (statusOf(error) === 409 || statusOf(error) === 422)
+      fail("invalid_format", messageOf(error));
     throw error;
   }
 }

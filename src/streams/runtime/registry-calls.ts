@@ -3,8 +3,18 @@
 import { RivuletError, type Client } from "../../../edge/client/client.ts";
 import type { Registry } from "../../dataflow/ports.ts";
 
+/** The registry answers with Confluent's numbers, which mean nothing to the caller of a statement. */
+const codeOfStatus: Readonly<Partial<Record<number, RivuletError["code"]>>> = {
+  400: "invalid_request",
+  401: "authentication_failed",
+  403: "topic_authorization_failed",
+  422: "invalid_request",
+  429: "throttling_quota_exceeded",
+  503: "overloaded",
+};
+
 /** Its calls reject with RivuletError, whose `status` is the answer's. */
-export function registryOf(client: Client, signal: AbortSignal): Registry {
+export function registryOf(client: Pick<Client, "fetch">, signal: AbortSignal): Registry {
   return async (path, body) => {
     const post = {
       method: "POST",
@@ -20,7 +30,7 @@ export function registryOf(client: Client, signal: AbortSignal): Registry {
     const { status } = answer;
     const message = `The schema registry answered ${status} to ${path}: ${json?.message ?? answer.statusText}`;
     throw new RivuletError(message, {
-      code: "bad_answer",
+      code: codeOfStatus[status] ?? "bad_answer",
       status,
       retryable: status >= 500 || status === 429,
     });
