@@ -124,18 +124,17 @@ export const latestSchema = (
 ): Promise<FetchedSchema | undefined> =>
   fetchSchema(registry, `/subjects/${encodeURIComponent(subjectOf(topic, part))}/versions/latest`);
 
-/** One that writes by a registered schema, and has got columns since, goes on by its subject's latest if that has them all. */
+/** One that writes by a registered schema, and has got columns since, goes on by its subject's latest. */
 export async function withGrownSchema(source: Stored, context: Planning): Promise<Stored> {
   if (columnWithoutField(source) === undefined) return source;
   const { name, valueFormat: format } = source.topic;
   const latest = await latestSchema(name, "VALUE", context);
   if (latest === undefined || latest.source.type !== format.schema?.source.type) return source;
   const valueFormat = { ...format, schema: { id: latest.id!, source: latest.source } };
-  const grown = { ...source, topic: { ...source.topic, valueFormat } };
-  return columnWithoutField(grown) === undefined ? grown : source;
+  return { ...source, topic: { ...source.topic, valueFormat } };
 }
 
-/** Throws SqlError while no version has its columns: the topic's other readers would not know a schema of SQL's making. */
+/** Throws SqlError while the latest lacks a column: the topic's other readers would not know a schema of SQL's making. */
 export async function withSchemaToWrite(source: Stored, context: Planning): Promise<Stored> {
   const grown = await withGrownSchema(source, context);
   const column = columnWithoutField(grown);
