@@ -17,10 +17,12 @@ test("after ALTER, a stream whose columns came from the registry writes by the l
   expect(schema()?.source.text).toContain('"b"');
   await sandbox.run("ALTER STREAM s ADD COLUMN `d` INT");
   for (const rest of ["(b) VALUES (3)", "SELECT * FROM s WHERE b < 0"])
-    await expect(sandbox.run(`INSERT INTO s ${rest}`)).rejects.toThrow("no field for `d`");
+    expect(await sandbox.run(`INSERT INTO s ${rest}`).catch(String)).toContain("no field for `d`");
   await sandbox.run(`${theirs}, 1 AS \`b\`, 1 AS c, 1 AS \`d\` FROM orders;
       INSERT INTO s (b) VALUES (3); ALTER STREAM s ADD COLUMN \`c\` INT`);
-  await expect(sandbox.run("INSERT INTO s (b) VALUES (4)")).rejects.toThrow("no field for `c`");
+  expect(await sandbox.run("INSERT INTO s (b) VALUES (4)").catch(String)).toContain(
+    "no field for `c`",
+  );
 });
 
 test.each([
@@ -30,7 +32,11 @@ test.each([
 ])("the registry's %d is told as %s", async (status, code) => {
   const client = { fetch: () => Promise.resolve(Response.json({}, { status })) };
   const registry = registryOf(client, new AbortController().signal);
-  await expect(register(registry, { subject: "s", body: { schema: "" } })).rejects.toMatchObject({
+  expect(
+    await register(registry, { subject: "s", body: { schema: "" } }).catch(
+      (error: unknown) => error,
+    ),
+  ).toMatchObject({
     code,
   });
 });
