@@ -32,6 +32,7 @@ export function settingsOf<P>(config: Config<P>): Settings<P> {
     readOnly: "safe",
     priority: 0,
     termsToSkip: 0,
+    termBase: 0,
     commitsStopAtChange: false,
     electAloneAtOnce: true,
     electable: () => true,
@@ -65,6 +66,7 @@ function minimums(settings: Settings<unknown>) {
     ["maxInflightBytes", settings.maxSizePerMessage],
     ["priority", 0],
     ["termsToSkip", 0],
+    ["termBase", 0],
   ] as const;
 }
 

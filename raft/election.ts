@@ -43,7 +43,8 @@ function becomePreCandidate<P>(core: Core<P>): void {
 
 function becomeCandidate<P>(core: Core<P>): void {
   if (core.role === "leader") bug("Cannot become candidate: role is leader");
-  reset(core, core.term + 1 + core.termsToSkip);
+  const { termBase } = core.settings;
+  reset(core, core.term + 1 + core.termsToSkip + (core.term < termBase ? termBase : 0));
   core.termsToSkip = 0;
   core.vote = core.id;
   core.role = "candidate";

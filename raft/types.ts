@@ -266,6 +266,9 @@ export interface Config<P> {
    *  in or grants a pre-vote for skips this many terms, unless it hears a leader before. Draw it at random. Entries are
    *  compared by index and term alone, so logs would part unnoticed in a term that is led twice. Default 0. */
   readonly termsToSkip?: number;
+  /** A candidate whose term is below it skips this many terms more, so it leads only above it. Nodes need not agree on it: any
+   *  later term is as safe as the next. Default 0. */
+  readonly termBase?: number;
   /** A leader commits nothing behind a change that it has proposed until that is applied. So a quorum of the new voters has
    *  every committed entry behind it, which matters where a storage may go back. Not so behind a change that a new leader
    *  inherits: the former voters may commit its log up to its first entry, or further. Default false, as in etcd. */

@@ -50,7 +50,10 @@ export async function begin(
   if (isDryRun) return { state: "new", ends: [], notes };
   const made = await broker.forMirrors.admin.createCopy(
     { ...wish, configs: { ...wish.configs, ...whileRestoring } },
-    { owner: ownerWhileRestoring(wanted), ...(wanted.keepsId && { topicId: wanted.topicId }) },
+    {
+      owner: ownerWhileRestoring(asked, wanted),
+      ...(wanted.keepsId && { topicId: wanted.topicId }),
+    },
   );
   if ("ok" in made && wanted.keepsId && broker.controller.state.deleted.has(wanted.topicId)) {
     const detail = `Cannot give ${wanted.name} its id: a topic with that id is still being deleted here. Try again in some minutes`;
@@ -71,8 +74,9 @@ export async function open(asked: Asked, question: Question<"open">): Promise<An
   if (state === "restored") return { notes: [] };
   if (state === "begun") {
     await setBounds(asked, topic, question.bounds);
+    const ends = await restoredEndsOf(asked, topic);
     // From here on records may go, so nobody must compare them with the backup again.
-    topic = await changeOwner(asked, topic, { wanted: "promote" });
+    topic = await changeOwner(asked, topic, { wanted: "promote", ...ends });
   }
   const { changes, notes } = finalConfigs(asked, question);
   const ownerRevision = topic.owner!.revision;
@@ -105,7 +109,7 @@ function stateOf(topic: TopicState, origin: string): Answer<"begin">["state"] {
   return topic.owner.wanted === null ? "begun" : "opening";
 }
 
-function ownerWhileRestoring({ origin }: RestoredTopic): TopicOwner {
+function ownerWhileRestoring({ world }: Asked, { origin }: RestoredTopic): TopicOwner {
   if (origin.length > 200)
     throw new Fault("invalid_request", "An origin has 200 characters at most");
   return {
@@ -116,7 +120,27 @@ function ownerWhileRestoring({ origin }: RestoredTopic): TopicOwner {
     history: [],
     wanted: null,
     revision: 1,
+    termBase: termBaseAt(world.now()),
   };
+}
+
+/** Kafka's clients refuse a leader epoch below one that they have seen. No backup knows how far its cluster came after it, or
+ *  an earlier restore of it; but the clock outruns them: seconds since 2025. The bounds are for wrong clocks, and leave 147
+ *  million of the 31 bits for elections. */
+export function termBaseAt(nowMs: number): number {
+  const seconds = Math.floor((nowMs - Date.UTC(2025, 0)) / 1_000);
+  return Math.min(Math.max(seconds, 10_000_000), 2_000_000_000);
+}
+
+/** None where an older program leads a log below the base: readers of its new records would be sent back. */
+async function restoredEndsOf(asked: Asked, topic: TopicState) {
+  const logs = await mapBounded([...topic.assignments.keys()], async (partition) =>
+    granted(await logOf(asked, topic, partition).currentBounds({ consistency: "linearizable" })),
+  );
+  const isAbove = logs.every(
+    ({ leaderEpoch }) => leaderEpoch > (topic.owner!.termBase ?? Infinity),
+  );
+  return isAbove ? { restoredEnds: logs.map(({ highWatermark }) => highWatermark) } : {};
 }
 
 async function endsOf(asked: Asked, topic: TopicState): Promise<number[]> {
@@ -153,7 +177,7 @@ function configsOf({ broker }: Asked, wanted: RestoredTopic): Record<string, str
 /** The topic with what this cluster can do of the settings that speak of machines and buckets. */
 function fitted(asked: Asked, wanted: RestoredTopic) {
   const { name, partitions, factor } = wanted;
-  const copy = { owner: ownerWhileRestoring(wanted) };
+  const copy = { owner: ownerWhileRestoring(asked, wanted) };
   const tryOut = (one: NewTopic) => asked.broker.forMirrors.admin.preview(one, copy);
   const kinds = Map.groupBy(Object.entries(configsOf(asked, wanted)), ([config]) =>
     isMirroredConfig(config) ? "" : /^(remote|local)\./.test(config) ? "tier" : config,

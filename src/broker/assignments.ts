@@ -101,6 +101,11 @@ export class Assignments {
     return topic !== null && isCopy(topic);
   }
 
+  /** 0 unless the log's topic was restored (topic-owner.ts). */
+  termBaseOf(logId: string): number {
+    return this.#metadata.state.topicById(placeOf(logId)?.topicId ?? "")?.owner?.termBase ?? 0;
+  }
+
   /** For a person: "orders-0"; the log's id where the topic is not there (any more). */
   nameOf(logId: string): string {
     const place = placeOf(logId);

@@ -390,6 +390,8 @@ export interface TopicVerbs {
   wake(name: string): void;
   /** This node saw it take the name of a deleted topic within the last ten minutes. */
   isRecentlyMadeAnew(name: string): boolean;
+  /** Where a leader epoch from before its restore ends; null: it is no such epoch. */
+  endOfLostEpoch(name: string, of: { partition: number; leaderEpoch: number }): number | null;
   /** Names in code point order. */
   list(query: TopicListQuery): {
     readonly items: readonly TopicDescription[];

@@ -398,6 +398,7 @@ export class PartitionLogs {
       initialMembers,
       records,
       isCopy: assignments.isCopy(logId),
+      termBase: assignments.termBaseOf(logId),
       place: { topic: assignments.topicOf(logId), partition: placeOf(logId)?.partition ?? 0 },
     });
     // A deletion may have come meanwhile: it waits for this and drops the replica.

@@ -3,6 +3,7 @@
 // Promise: once `shutdown` has closed, nothing new is taken; it knows what is under way. Left to others: everything
 // else.
 
+import { endOfLostEpoch } from "../cluster/topic-owner.ts";
 import { changeLevel } from "../cluster/level-rise.ts";
 import { refuse } from "../errors.ts";
 import { confirmRight } from "../leaving.ts";
@@ -39,6 +40,10 @@ export function topicVerbs(parts: BrokerParts): TopicVerbs {
     describePartitions: (name, onNode) =>
       topics.byName(name)?.describePartitions(onNode) ?? unknownTopic(name),
     isRecentlyMadeAnew: (name) => leaders.isRecentlyMadeAnew(name),
+    endOfLostEpoch(name, of) {
+      const topic = topics.byName(name);
+      return topic && endOfLostEpoch(topic.state, of);
+    },
     wake(name) {
       const topic = topics.byName(name);
       if (topic !== null) leaders.wake(topic);

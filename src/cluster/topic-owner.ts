@@ -28,6 +28,10 @@ export interface TopicOwner {
   readonly wanted: "switch" | "promote" | null;
   /** Counts the changes of this record, from 1. */
   readonly revision: number;
+  /** Of a topic that was restored here: its leader epochs lie above this, and those of the lost cluster below. */
+  readonly termBase?: number;
+  /** Where the lost cluster's leader epochs end, by partition. Set once every log is whole and led above `termBase`. */
+  readonly restoredEnds?: readonly number[];
 }
 
 export const isMirrored = ({ owner }: TopicState): boolean => (owner?.other ?? null) !== null;
@@ -53,6 +57,15 @@ export const restoredAtOf = ({ owner, topicId, createdAt }: TopicState): number 
   owner?.originId.startsWith(restoredOrigin) && owner.originId.endsWith(topicId)
     ? createdAt
     : undefined;
+
+/** Where a leader epoch from before the topic's restore ends; null: it is no such epoch. Some clients say 0 for none. */
+export function endOfLostEpoch(
+  { owner }: TopicState,
+  { partition, leaderEpoch }: { readonly partition: number; readonly leaderEpoch: number },
+): number | null {
+  if (!owner?.restoredEnds || leaderEpoch <= 0 || leaderEpoch > owner.termBase!) return null;
+  return owner.restoredEnds[partition] ?? 0;
+}
 
 /** topic_is_mirrored, or null where this cluster owns it. `action`: "write to". */
 export function refuseMirrored(topic: TopicState, action: string): Refusal | null {

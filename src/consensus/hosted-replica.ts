@@ -10,8 +10,7 @@
 // the journal; a deposed leader tells at once that the fate of its proposals is not known. Left to others: the turn (host.ts),
 // the core's work (raft-driver.ts), which nodes live (node-liveness.ts).
 
-import type { RawNode } from "../../raft/index.ts";
-import type { Message } from "../../raft/types.ts";
+import type { Message, RawNode } from "../../raft/index.ts";
 import { assert } from "../assert.ts";
 import { doubted, Fault, refusalOf, type Done, type Refusal } from "../errors.ts";
 import type { LogStart } from "../journal/journal.ts";
@@ -422,6 +421,7 @@ export class HostedReplica implements Replica, LivenessListener {
       changed: () => this.#context.changed(this),
       mayStart: () => this.#takesPart,
       mayLead: () => this.#damage === null || this.#elections.standIn.isDue,
+      termBase: this.#machine.termBase ?? 0,
       progress: () => this.progress(),
       onStarted: (node) => this.#elections.onStarted(node),
       onReady: (node, reads) => {

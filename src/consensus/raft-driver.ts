@@ -61,6 +61,7 @@ export interface DriverParts {
   readonly mayStart: () => boolean;
   /** Asked before each campaign. */
   readonly mayLead: () => boolean;
+  readonly termBase: number;
   readonly progress: Replica["progress"];
   readonly onStarted: (node: RawNode<Payload>) => void;
   /** A Ready was taken, nothing of it is done: the role may be another. */
@@ -280,6 +281,7 @@ export class RaftDriver {
       seed,
       commitsStopAtChange: true,
       termsToSkip: this.#termsToSkip,
+      termBase: this.#parts.termBase,
       electable: () => this.#parts.mayLead() && !isBelowFloor(journal.state(number)),
       applied: unapplied === undefined ? commitIndex : unapplied - 1,
       ownData: (entry: OwnEntry) => this.#ownData(entry),

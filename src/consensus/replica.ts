@@ -124,6 +124,8 @@ export interface StateSink {
 export interface StateMachine {
   /** Its records are copied from elsewhere, with their offsets. Lost ones come again: a jump would leave them out (lost-tail.ts). */
   readonly isCopy?: boolean;
+  /** Its log is led in terms above this one (Raft's Config.termBase). */
+  readonly termBase?: number;
   /** Replaces the whole state by a saved one: before any apply, and whenever a leader's snapshot was installed. */
   restore(index: LogIndex): StateSink;
   /** Applies committed entries of every kind, in order. The slices are borrowed for the call. */

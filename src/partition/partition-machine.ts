@@ -19,6 +19,7 @@ export class PartitionMachine implements StateMachine {
   readonly outcomesAt = (offset: number) => this.state.outcomesAt(offset);
   readonly records: RecordMachine | null;
   readonly isCopy: boolean;
+  readonly termBase: number;
   readonly #wakes = new Set<() => void>();
   #partition: Partition | null = null;
   #appender: Appender | null = null;
@@ -30,6 +31,7 @@ export class PartitionMachine implements StateMachine {
   constructor(options: PartitionOptions) {
     this.records = options.records ?? null;
     this.isCopy = options.isCopy ?? false;
+    this.termBase = options.termBase ?? 0;
     this.state = new PartitionState((outcome) => tellOutcome(options, outcome));
   }
 

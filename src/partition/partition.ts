@@ -74,6 +74,8 @@ export interface PartitionOptions {
   readonly records?: RecordMachine;
   /** See StateMachine. */
   readonly isCopy?: boolean;
+  /** See StateMachine. */
+  readonly termBase?: number;
   /** Unpacks what takes long; left out: all is unpacked here. */
   readonly large?: LargeBatches;
   readonly tier?: TierAccess;

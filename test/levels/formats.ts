@@ -67,7 +67,7 @@ const replicas = [
   { nodeId: 2, incarnation: 2 },
 ];
 const [topicId, other] = [id(1), id(2)];
-const owner = {
+const mirrored = {
   originId: id(4),
   epoch: 1,
   other: { clusterId: "d", url: "http://d" },
@@ -76,6 +76,8 @@ const owner = {
   wanted: "switch" as const,
   revision: 1,
 };
+/** A restore's two fields need no level: older programs keep an owner whole, and may ignore them (backup/restored-topics.ts). */
+const owner = mirrored as typeof mirrored & { termBase: number; restoredEnds: number[] };
 
 /** In an order in which a cluster takes them. */
 const commands: Samples = {

@@ -525,6 +525,18 @@ test("a leader leaves a joint configuration once a transfer has failed, though n
   expect(node.core.tracker.configuration.autoLeave).toBe(false);
 });
 
+test.each([
+  [1, 1_002],
+  [500, 1_501],
+  [1_002, 1_003],
+])("a candidate adds termBase only below it: after term %i it stands in %i", (term, wanted) => {
+  const storage = storageOf(three);
+  storage.hardState = { term, vote: 0, commit: 1 };
+  const node = nodeOn(storage, { termBase: 1_000 });
+  node.campaign();
+  expect(drive(node, storage).map((one) => one.term)).toEqual([wanted, wanted]);
+});
+
 /** The leader has stored a change at 3 and an entry at 4. */
 function changing() {
   const storage = storageOf(three);

@@ -7,6 +7,8 @@
 // So one that comes from a former topic of that name would skip all that the new one holds. The request tells neither its position
 // nor the topic's id, and an unknown end (-1) would reset the new topic's readers too. Hence an end beyond every position: it moves
 // nobody, and the next Fetch tells who is out of range.
+//
+// Only a restore does cut off. The lost cluster's epochs end where the new records begin, so who had read further skips none.
 
 import { errorCodes, offsetErrorCode } from "../errors.ts";
 import { api } from "../api.ts";
@@ -56,7 +58,9 @@ export const offsetForLeaderEpoch = api({
           const [found] = await broker.records.listOffsets(wanted, { ...how, skipsOffline: true });
           if (!found.ok) return { partition, errorCode: offsetErrorCode(found) };
           const maySkip = found.offset > 0 && broker.topics.isRecentlyMadeAnew(topic);
-          const endOffset = maySkip ? Number.MAX_SAFE_INTEGER : found.offset;
+          const endOffset =
+            broker.topics.endOfLostEpoch(topic, { partition, leaderEpoch }) ??
+            (maySkip ? Number.MAX_SAFE_INTEGER : found.offset);
           return { partition, errorCode: 0, leaderEpoch, endOffset };
         }),
       };
