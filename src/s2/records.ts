@@ -128,10 +128,11 @@ export function sequencedOf(cursor: RecordCursor): SequencedRecord {
   };
 }
 
+/** None of ours is longer than a token. One that is came through another door, and must not be copied into the catalog. */
 export function ownValue(
   headers: readonly RecordHeader[],
   which: keyof typeof ownHeaders,
 ): string | undefined {
   const value = headers.find(([name]) => name === ownHeaders[which])?.[1];
-  return (value && decodeUtf8(value)) ?? undefined;
+  return value && value.length <= tokenBytesMax ? (decodeUtf8(value) ?? undefined) : undefined;
 }

@@ -146,3 +146,25 @@ test("a sweep that stalled does not replace the end that a later one saw", async
   await cluster.until(slow.sweep());
   expect((await cluster.until(other.streams.current(name)))?.empty?.end).toBe(1);
 }, 60_000);
+
+test.each([37, 200_000])(
+  "a header of %d bytes from another door is no token",
+  async (bytes) => {
+    const { cluster, other } = await twoDoors();
+    const { row } = await cluster.until(other.streams.provision(name, how));
+    const { broker } = cluster.node(1);
+    const headers = [[ownHeaders.fence, new Uint8Array(bytes)] as const];
+    const forged = { key: null, value: null, headers, timestamp: cluster.world.now() };
+    const end = { topic: "s2.my-basin.s", topicId: row.topicId, offset: 0 };
+    await cluster.until(appendIfEndsAt({ broker, slabs: broker.forJobs.slabs }, end, [forged]));
+    await cluster.until(
+      other.streams.open(row).appender.append({
+        input: { records: [{ headers: [], body: Buffer.from("next") }] },
+        timestamping: row.config.timestamping,
+        session: { hasFailed: false },
+      }),
+    );
+    expect((await cluster.until(other.streams.current(name)))?.fence).toBeUndefined();
+  },
+  60_000,
+);
