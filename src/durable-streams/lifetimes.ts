@@ -18,6 +18,7 @@ import type { Catalog } from "./catalog.ts";
 
 /** A stream may outlive its TTL by a tenth, and so its deadline is written at most ten times in each. */
 const slackShare = 0.1;
+const sweptMax = 20;
 
 /** Of a stream that is made or used now. */
 export function deadlineOf(
@@ -35,6 +36,7 @@ export class Lifetimes {
   /** Paths whose deadlines go into the next change. */
   readonly #used = new Set<string>();
   readonly #renewUsed = sharedRun(() => this.#renew());
+  #sweeps = 0;
 
   constructor(parts: { world: World; broker: LocalBroker; catalog: Catalog }) {
     this.#world = parts.world;
@@ -79,8 +81,19 @@ export class Lifetimes {
 
   /** Ends what nobody asks for. One that cannot be ended now does not hold up the others. */
   async sweep(table: CatalogTable): Promise<void> {
-    const due = [...table.streams.values()].filter((stream) => this.#needsWork(table, stream));
-    await Promise.allSettled(due.slice(0, 20).map(({ path }) => this.settled(path)));
+    const due = [...table.streams.values()].filter(
+      (stream) => this.#needsWork(table, stream) && !this.#awaitsLeader(stream),
+    );
+    // Each is among the first in turn: some may fail every time.
+    due.push(...due.splice(0, (this.#sweeps++ * sweptMax) % (due.length || 1)));
+    await Promise.allSettled(due.slice(0, sweptMax).map(({ path }) => this.settled(path)));
+  }
+
+  /** #isMade() would wait for seconds, and all wakes with it. */
+  #awaitsLeader({ state, topicId }: Stream): boolean {
+    const { topics, records } = this.#broker;
+    const topic = topics.withId(topicId);
+    return state === "creating" && topic !== null && records.mayBeOffline(topic.name, 0);
   }
 
   #needsWork(table: CatalogTable, stream: Stream): boolean {

@@ -5,7 +5,7 @@ import { Catalog } from "../../src/durable-streams/catalog.ts";
 import { create } from "../../src/durable-streams/creation.ts";
 import { Lifetimes } from "../../src/durable-streams/lifetimes.ts";
 import { Streams } from "../../src/durable-streams/streams.ts";
-import { Fault } from "../../src/errors.ts";
+import { Fault, refuse } from "../../src/errors.ts";
 import { onBehalfOf } from "../../src/leaving.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 
@@ -60,4 +60,14 @@ test("a held deletion that has tidied an expired stream away spares the next of 
   await cluster.until(onBehalfOf({ signal: caller.signal, graceEnd: 0 }, remove).catch(() => {}));
   const stream = await cluster.until(other.lifetimes.settled("s"));
   expect(stream).toMatchObject({ state: "live", ttlSeconds: null });
+}, 60_000);
+
+test("streams whose topics cannot be deleted do not keep later ones from expiring", async () => {
+  const { cluster, other } = await twoDoors();
+  for (let n = 0; n < 21; n += 1)
+    await cluster.until(create(other, { ...wish, path: `s${n}`, ttlSeconds: 60 }));
+  await cluster.world.run(70_000);
+  spyOn(other.broker.topics, "delete").mockResolvedValue(refuse("policy_violation", "Not here"));
+  for (let n = 0; n < 2; n += 1) await cluster.until(other.lifetimes.sweep(other.catalog.known()));
+  expect(other.catalog.known().streams.get("s20")?.state).toBe("deleted");
 }, 60_000);

@@ -4,6 +4,7 @@ import { expect, test } from "bun:test";
 import { anonymous } from "../../src/authorize.ts";
 import { idsOf } from "../../src/cluster/layout.ts";
 import { durableStreamsTopic } from "../../src/cluster/topic-names.ts";
+import { rows } from "../../src/durable-streams/catalog-table.ts";
 import { DurableStreams } from "../../src/durable-streams/durable-streams.ts";
 import { topicOf } from "../../src/durable-streams/names.ts";
 import { isPending, wakeIdOf } from "../../src/durable-streams/wakes.ts";
@@ -132,4 +133,23 @@ test("a worker at a node that alone cannot reach the work does not spin, and lea
     await world.until(tryAt(blind));
   expect(await world.until(told())).toBeLessThan(6);
   expect(await world.until(Promise.all([blind, waker].map(tryAt)))).toEqual([null, [offline]]);
+}, 120_000);
+
+test("a creation that broke off as its stream went offline holds up no wake", async () => {
+  const { site, doors, cluster, world, lost, offline, online, subscribe, told, write } =
+    await fiveNodes();
+  const cut = { state: "creating", deadline: world.now() + 20_000 } as const;
+  await world.until(
+    doors[0].catalog.change(({ streams }) => [
+      rows.stream(offline, { ...streams.get(offline)!, ...cut }),
+    ]),
+  );
+  for (const id of lost) site.kill(cluster.node(id));
+  await world.run(21_000);
+  for (const count of [1, 2]) {
+    await subscribe(`online${count}`, online);
+    await write(online);
+    await world.run(2_000);
+    expect(await world.until(told())).toBe(count);
+  }
 }, 120_000);
