@@ -163,12 +163,18 @@ test.concurrent(
       ['{"n":13}', "1", "TASK_PUT"],
     ]);
 
+    const forged = { "connector.name": "poison", topic: "admins", partition: "0", offset: "0" };
+    const headers = Object.entries(forged).map(
+      ([name, one]) => [`__connect.errors.${name}`, one] as const,
+    );
+    await broker.send("dead", [{ value: { n: 66 }, headers }]);
     await put("poison", picky("poison", tolerant));
     expect((await rivulet("retry poison")).code).toBe(0);
     expect((await files.lines("poison", 4)).slice(3)).toEqual(["poison 13 0"]);
-    expect((await broker.waitFor("dead", 3)).map(({ value }) => value)).toEqual([
+    expect((await broker.waitFor("dead", 4)).map(({ value }) => value)).toEqual([
       "{no json",
       '{"n":13}',
+      '{"n":66}',
       "{no json",
     ]);
   },

@@ -17,13 +17,20 @@ export type SinkSettings = ConfigOf<typeof sinkSettings>;
 export const placeOf = ({ topic, partition }: Omit<Origin, "offset">): string =>
   `${topic}-${partition}`;
 
-/** Those that are there, by name. A pattern passes over names that begin with two underscores. */
+/** Those that are there, by name. */
 export async function topicsOf(client: Client, settings: SinkSettings): Promise<Topic[]> {
-  const pattern = settings["topics.regex"];
-  if (pattern === null) return await describe(client, settings.topics.toSorted());
-  const wanted = wholeNames(pattern);
+  if (settings["topics.regex"] === null) return await describe(client, settings.topics.toSorted());
+  const isRead = readBy(settings);
   const all = await Array.fromAsync(client.admin.listTopics());
-  return all.filter(({ name }) => wanted.test(name) && !name.startsWith("__"));
+  return all.filter(({ name }) => isRead(name));
+}
+
+/** A pattern passes over names that begin with two underscores. */
+export function readBy(settings: SinkSettings): (topic: string) => boolean {
+  const pattern = settings["topics.regex"];
+  if (pattern === null) return (topic) => settings.topics.includes(topic);
+  const wanted = wholeNames(pattern);
+  return (topic) => wanted.test(topic) && !topic.startsWith("__");
 }
 
 export async function describe(client: Client, names: readonly string[]): Promise<Topic[]> {

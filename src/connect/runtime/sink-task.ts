@@ -12,10 +12,9 @@ import { parseConfig } from "../config.ts";
 import { groupOf, sinkSettings, type ConnectorSpec } from "../connector-spec.ts";
 import type { Origin } from "../data.ts";
 import type { Sink, SinkPartition, SinkWriter } from "../plugin.ts";
-import { assign, describe, placeOf, seenBySink, shapeOf, topicsOf } from "./assignment.ts";
+import { assign, describe, placeOf, readBy, seenBySink, shapeOf, topicsOf } from "./assignment.ts";
 import type { Assigned, SinkSettings } from "./assignment.ts";
-import { revived } from "./dead-letters.ts";
-import { deadLetterBytesMax } from "./dead-letters.ts";
+import { deadLetterBytesMax, revived, type Letter } from "./dead-letters.ts";
 import { Delivery } from "./delivery.ts";
 import type { Instance } from "./instance.ts";
 import { createTopic, StoredOffsets } from "./offsets.ts";
@@ -114,14 +113,23 @@ export class SinkSession {
     if (arrival === null || !(await this.#task.mayGoOn())) return;
     const { topic, letters, next } = arrival;
     const areDead = topic === this.#settings["errors.deadletterqueue.topic.name"];
-    const { name } = this.#task.spec;
-    const own = areDead ? letters.flatMap((one) => revived(one, name) ?? []) : letters;
-    const obstacle = await delivery.deliver(own);
+    const obstacle = await delivery.deliver(areDead ? this.#revive(letters) : letters);
     this.#reach(obstacle === null ? next : nextBefore(arrival, obstacle.origin));
     if (letters.length > 0) this.#progress.used(topic);
     if (obstacle === null) return;
     await this.#commit(await delivery.flush(true), fence);
     throw obstacle.error;
+  }
+
+  /** A letter's topic chooses the target's table, index or folder, and whoever may write dead letters can name any. */
+  #revive(letters: readonly Letter[]): Letter[] {
+    const isRead = readBy(this.#settings);
+    const own = letters.flatMap((one) => revived(one, this.#task.spec.name) ?? []);
+    const wanted = own.filter(({ first }) => isRead(first.topic));
+    const others = own.length - wanted.length;
+    if (others > 0)
+      this.#task.log("warn", `Passed over ${others} dead letters of topics that it does not read`);
+    return wanted;
   }
 
   #reach(places: readonly SinkPartition[]): void {
