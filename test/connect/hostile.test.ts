@@ -13,7 +13,7 @@ import { openFile } from "../../src/connect/connectors/sql/sqlite.ts";
 import { sqlSource } from "../../src/connect/connectors/sql/source.ts";
 import { readSource } from "../../src/connect/harness.ts";
 import { alterOffsets } from "../../src/connect/runtime/alter-offsets.ts";
-import { StoredOffsets } from "../../src/connect/runtime/offsets.ts";
+import { groupOffsets, StoredOffsets } from "../../src/connect/runtime/offsets.ts";
 import { hiddenIn, reveal } from "../../src/connect/runtime/secrets.ts";
 import { openSqlite } from "../../src/journal/sqlite.ts";
 import { seal } from "../../src/sealed-secrets.ts";
@@ -188,10 +188,28 @@ test("strangers' records among a source's offsets neither stop a reset nor name 
   for (const value of ['{"revision":0,"count":1e9}', "{}", "junk"])
     expect((await forge('"tasks"', value)).tasks.count).toBe(256);
   await forge('"tasks"', '{"revision":0,"count":1}');
-  for (const key of ["x", "{x", "{ }"]) expect((await forge(key, "junk")).all()).toEqual([]);
+  for (const key of ["x", "{x"]) expect((await forge(key, "junk")).all()).toEqual([]);
+  await forge('{"a":{"b":1}}', "{}");
+  expect(stored.all()).toHaveLength(1);
+  await forge(`{"a":${"[".repeat(100_000)}${"]".repeat(100_000)}}`, "{}");
   await forge("{}", "junk");
   expect(() => stored.offsetOf()).toThrow("key {} in __connect_offsets.a");
   const spec = { type: "source" } as never;
   await alterOffsets(client, { name: "a", spec, tasks: 1, offsets: null });
   expect((await stored.read()).offsetOf()).toBeNull();
+  expect(stored.all()).toEqual([]);
+});
+
+test("a sink's offsets stay where they are if the change cannot be counted", async () => {
+  await using broker = await startBroker();
+  const client = connect(broker.url);
+  const topic = "__connect_offsets.a";
+  await new StoredOffsets(client, "a").create();
+  await broker.send(topic, [{ key: '"rewinds"', value: "junk" }]);
+  const offsets = [
+    { partition: { kafka_topic: topic, kafka_partition: 0 }, offset: { kafka_offset: 1 } },
+  ];
+  const asked = { name: "a", spec: { type: "sink" } as never, tasks: 1, offsets };
+  expect(await failureOf(alterOffsets(client, asked))).toContain("rewinds");
+  expect(await groupOffsets(client, "a")).toEqual([]);
 });

@@ -26,18 +26,19 @@ export async function alterOffsets(client: Client, asked: Alteration): Promise<v
   await stored.create();
   await stored.fenceTasks(Math.max(asked.tasks, (await stored.read()).tasks.count));
   await stored.read();
-  const all =
-    asked.spec.type === "source"
-      ? stored.partitions()
-      : (await offsetsOf(client, asked)).map(({ partition }) => partition);
-  const wanted = asked.offsets ?? all.map((partition) => ({ partition, offset: null }));
   if (asked.spec.type === "source") {
-    const records = wanted.map(({ partition, offset }) => stored.record(partition, offset));
+    const records =
+      asked.offsets?.map(({ partition, offset }) => stored.record(partition, offset)) ??
+      stored.tombstones();
     if (records.length > 0) await client.atomically(records);
     return;
   }
+  // Before anything moves, for it may throw.
+  const counted = stored.record("rewinds", stored.rewinds + 1);
+  const all = await offsetsOf(client, asked);
+  const wanted = asked.offsets ?? all.map(({ partition }) => ({ partition, offset: null }));
   await moveGroup(client, asked.name, wanted);
-  await client.atomically([stored.record("rewinds", stored.rewinds + 1)]);
+  await client.atomically([counted]);
 }
 
 /** The door forgets offsets a topic at a time, so those of its other partitions are committed again. */

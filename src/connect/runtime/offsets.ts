@@ -46,16 +46,17 @@ export class StoredOffsets {
     return (this.#valueOf(positionKey(partition)) as Position | undefined) ?? null;
   }
 
-  /** The parts of the source that have an offset, readable or not. Keys that no task writes are left out. */
-  partitions(): Position[] {
-    return [...this.#values.keys()].flatMap((key) => {
-      const partition = Object(orUnreadable(() => parseAnyNames(key))) as Position;
-      return key.startsWith("{") && positionKey(partition) === key ? [partition] : [];
+  all(): { readonly partition: Position; readonly offset: Position }[] {
+    return this.#partitionKeys().flatMap((key) => {
+      const partition = orUnreadable(() => parseAnyNames(key));
+      if (partition === unreadable) return [];
+      return { partition: partition as Position, offset: this.#valueOf(key) as Position };
     });
   }
 
-  all(): { readonly partition: Position; readonly offset: Position }[] {
-    return this.partitions().map((partition) => ({ partition, offset: this.offsetOf(partition)! }));
+  /** They forget every offset, readable or not. */
+  tombstones(): AtomicRecord[] {
+    return this.#partitionKeys().map((key) => ({ topic: this.#topic, key, value: null }));
   }
 
   /** null forgets it. */
@@ -100,6 +101,11 @@ export class StoredOffsets {
       if (task !== except) await this.#client.raiseFence(id);
     });
     await Promise.all(each);
+  }
+
+  /** To be used as they are: positionKey() of a forged, nested one takes quadratic time. */
+  #partitionKeys(): string[] {
+    return [...this.#values.keys()].filter((key) => key.startsWith("{"));
   }
 
   #valueOf(key: string): unknown {
