@@ -14,22 +14,23 @@ export type Stored = SchemaBody & { readonly id: number };
 
 /** What sourceOf() (references.ts) gives within the registry. `ask`: a GET there, called once for each name that is referred to. */
 export async function fetchSource(
-  body: SchemaBody,
+  body: SchemaBody & { readonly subject?: string },
   ask: (path: string) => Promise<unknown>,
 ): Promise<SchemaSource> {
   const references: { name: string; text: string }[] = [];
   const names = new Set<string>();
-  const visit = async (from: SchemaBody, context?: string): Promise<void> => {
+  const visit = async (from: SchemaBody, context: string): Promise<void> => {
     for (const { name, subject, version } of from.references ?? []) {
       if (names.has(name)) continue;
       names.add(name);
       const qualified = qualify(subject, context);
-      const path = `/subjects/${encodeURIComponent(qualified)}/versions/${version}?deleted=true`;
+      // An alias would lead to other texts than the registry has checked, and past its bounds on references.
+      const path = `/subjects/${encodeURIComponent(qualified)}/versions/${version}?deleted=true&ignoreAlias=true`;
       const target = (await ask(path)) as SchemaBody;
       await visit(target, contextOf(qualified));
       references.push({ name, text: target.schema });
     }
   };
-  await visit(body);
+  await visit(body, contextOf(body.subject ?? ""));
   return { type: body.schemaType ?? "AVRO", text: body.schema, references };
 }

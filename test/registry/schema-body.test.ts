@@ -1,3 +1,4 @@
+import { heapStats } from "bun:jsc";
 import { expect, test } from "bun:test";
 import { connect } from "../../edge/client/client.ts";
 import { fetchSource } from "../../src/registry/schema-body.ts";
@@ -26,6 +27,24 @@ test("SQL finds what a schema refers to after both were soft-deleted", async () 
   expect(found?.source.references).toEqual([{ name: "Inner", text: record("Inner", "int") }]);
 });
 
+test.each(["", ":.eu:"])("a reference in context '%s' follows no alias", async (context) => {
+  await using broker = await startBroker();
+  const client = connect(broker.url);
+  const registry = registryOf(client, new AbortController().signal);
+  const text = record("Inner", "int");
+  await register(registry, { subject: `${context}Inner`, body: { schema: text } });
+  const body = { schema: record("Outer", "Inner"), references: to("Inner") };
+  await register(registry, { subject: `${context}Outer`, body });
+  const aliased = await client.fetch(`/compat/registry/config/${context}Inner`, {
+    method: "PUT",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ alias: "Other" }),
+  });
+  expect(aliased.status).toBe(200);
+  const found = await fetchSchema(registry, `/subjects/${context}Outer/versions/1`);
+  expect(found?.source.references).toEqual([{ name: "Inner", text }]);
+});
+
 test("fetchSource() follows a cycle once", async () => {
   const registry = new MemoryRegistry();
   registry.add("a", { schema: "A", references: to("b") });
@@ -41,6 +60,11 @@ test("fetchSource() follows a cycle once", async () => {
 function inMemory() {
   const registry = new MemoryRegistry();
   return { registry, ask: (path: string) => registry.call(path), cache: new SchemaCache() };
+}
+
+function heldBytes(): number {
+  Bun.gc(true);
+  return heapStats().heapSize;
 }
 
 const away = () => Promise.reject(new Error("away"));
@@ -72,6 +96,18 @@ test("SQL follows as many references as the registry takes", async () => {
   const id = registry.add("b", { schema: "B", references });
   await cache.learn([naming(id)], ask);
   expect(cache.sourceOf(id)?.references).toHaveLength(1_000);
+});
+
+test("SQL holds a text once, however many schemas refer to it", async () => {
+  const { registry, ask, cache } = inMemory();
+  registry.add("a", { schema: "A".repeat(500_000) });
+  const ids = Array.from({ length: 60 }, (_, at) =>
+    registry.add("b", { schema: `${at}`, references: to("a") }),
+  );
+  const before = heldBytes();
+  await cache.learn(ids.map(naming), async (path) => Response.json(await ask(path)).json());
+  expect(heldBytes() - before).toBeLessThan(15_000_000);
+  expect(cache.sourceOf(ids[0])?.references[0].text).toHaveLength(500_000);
 });
 
 test("a reference that is gone spoils its records; a registry that is away spoils none", async () => {

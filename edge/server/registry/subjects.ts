@@ -112,7 +112,9 @@ async function registeredJson(call: RegistryCall, { registered, isNew, warning }
 
 async function getVersion(call: RegistryCall) {
   const version = versionIn(call);
-  const { state, subject } = await call.resolve();
+  const { state, subject } = call.flag("ignoreAlias")
+    ? { state: await call.registry.current(), subject: call.scope }
+    : await call.resolve();
   return await call.versionJson(
     state,
     findVersion(state, { subject, version, deleted: call.flag("deleted") }),

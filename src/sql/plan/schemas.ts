@@ -66,6 +66,8 @@ function unlessAbsent(error: unknown): undefined {
 export class SchemaCache {
   /** None is forgotten: records of earlier pages may still wait in other partitions' queues. */
   readonly #sources = new Map<number, SchemaSource>();
+  /** Each text once: any number of small schemas may refer to the same megabytes. */
+  readonly #texts = new Map<string, string>();
   #writtenId: number | undefined;
 
   readonly sourceOf = (id: number): SchemaSource | undefined => this.#sources.get(id);
@@ -84,11 +86,19 @@ export class SchemaCache {
       if (id === undefined || this.#sources.has(id) || asked.has(id)) continue;
       asked.add(id);
       const found = await fetchSchema(registry, `/schemas/ids/${id}`).catch(unlessAbsent);
-      if (found !== undefined) this.#sources.set(id, found.source);
+      if (found !== undefined) this.#sources.set(id, this.#sharingTexts(found.source));
     }
   }
 
   async register(schema: NewSchema, registry: Registry): Promise<void> {
     this.#writtenId = await register(registry, schema);
+  }
+
+  #sharingTexts(source: SchemaSource): SchemaSource {
+    const references = source.references.map(({ name, text }) => {
+      if (!this.#texts.has(text)) this.#texts.set(text, text);
+      return { name, text: this.#texts.get(text)! };
+    });
+    return { ...source, references };
   }
 }
