@@ -3,14 +3,17 @@
 // The file is on the node that runs the task. In a cluster that means a shared folder.
 
 import { Buffer } from "node:buffer";
-import { mkdir, open, stat } from "node:fs/promises";
+import type { Stats } from "node:fs";
+import { appendFile, mkdir, open, stat, type FileHandle } from "node:fs/promises";
 import { dirname } from "node:path";
+import { crc32 } from "node:zlib";
 import { int, text } from "../config.ts";
 import { converterOf } from "../converters/converter.ts";
 import { defineSink, defineSource, pause } from "../plugin.ts";
 
 const file = text({ required: true, doc: "Its path, below the node's --files folder." });
 const lineBytesMax = 1024 * 1024;
+const markBytes = 1024;
 const lookMs = 250;
 const valueSchema = { type: "string" } as const;
 
@@ -26,39 +29,64 @@ export const fileSource = defineSource({
   async *read(context) {
     const { file: filename, topic, "batch.size": linesMax } = context.config;
     const partition = { filename };
-    let { position = 0, inode = null } = (context.offset(partition) ?? {}) as Partial<Reached>;
-    while (!context.signal.aborted) {
-      const path = context.file(filename);
-      const now = await stat(path).catch(() => null);
-      context.warn("file", now === null ? `Waiting for the file ${filename}` : null);
-      if (now !== null && (now.size < position || (inode ?? String(now.ino)) !== String(now.ino))) {
-        context.log("info", `${filename} was cut or replaced: reading it from its start`);
-        position = 0;
+    let reached: Reached = { position: 0, inode: null, mark: null, ...context.offset(partition) };
+    const look = async () => {
+      const named = await stat(context.file(filename)).catch(() => null);
+      context.warn("file", named === null ? `Waiting for the file ${filename}` : null);
+      return named;
+    };
+    for (; !context.signal.aborted; await pause(context, lookMs)) {
+      if (!(await look())?.size) continue;
+      // It stays open, so that its last lines are read when it has been renamed.
+      await using handle = await open(context.file(filename));
+      while (!context.signal.aborted) {
+        const [named, own] = [await look(), await handle.stat()];
+        const found = await linesBehind(reached, { handle, own, linesMax });
+        reached = found?.reached ?? { position: 0, inode: null, mark: null };
+        // While its successor is empty, the writer may not have moved yet.
+        const isLeft = named === null ? own.nlink === 0 : named.ino !== own.ino && named.size > 0;
+        if (found === null)
+          context.log("info", `${filename} was cut or replaced: reading it from its start`);
+        else if (found.lines.length > 0) {
+          const records = found.lines.map((value) => ({ topic, value, valueSchema }));
+          yield { records, partition, offset: reached };
+        } else if (isLeft) break;
+        else await pause(context, lookMs);
       }
-      if (now !== null) inode = String(now.ino);
-      const { lines, bytes } =
-        now === null || now.size === position ? none : await linesAt(path, position, linesMax);
-      position += bytes;
-      const records = lines.map((value) => ({ topic, value, valueSchema }));
-      if (bytes === 0) await pause(context, lookMs);
-      else yield { records, partition, offset: { position, inode } };
     }
   },
 });
 
-interface Reached {
+type Reached = {
   readonly position: number;
   readonly inode: string | null;
+  /** "POSITION:CRC" of the bytes before it, for a file that is cut keeps its inode, and a new one may get it. It does not
+   *  count once the position was changed by hand. */
+  readonly mark: string | null;
+};
+
+/** null: it is no longer the file that was read. */
+async function linesBehind(
+  { position, inode, mark }: Reached,
+  { handle, own, linesMax }: { handle: FileHandle; own: Stats; linesMax: number },
+): Promise<{ lines: string[]; reached: Reached } | null> {
+  if (own.size < position || (inode !== null && inode !== String(own.ino))) return null;
+  const start = Math.max(0, position - markBytes);
+  const buffer = Buffer.alloc(Math.min(own.size, position + lineBytesMax) - start);
+  const { bytesRead } = await handle.read(buffer, 0, buffer.length, start);
+  const markAt = (end: number) =>
+    `${end}:${crc32(buffer.subarray(0, end - start).subarray(-markBytes))}`;
+  if (mark?.startsWith(`${position}:`) && mark !== markAt(position)) return null;
+  const read = buffer.subarray(position - start, bytesRead);
+  const { lines, bytes } = linesIn(read, linesMax);
+  if (bytes === 0 && read.length === lineBytesMax)
+    throw new Error(`The line at byte ${position} is longer than ${lineBytesMax} bytes`);
+  const end = position + bytes;
+  return { lines, reached: { position: end, inode: String(own.ino), mark: markAt(end) } };
 }
 
-const none = { lines: [], bytes: 0 };
-
 /** Whole lines alone: the last one may still be being written. */
-async function linesAt(path: string, position: number, linesMax: number) {
-  await using handle = await open(path);
-  const buffer = Buffer.allocUnsafe(lineBytesMax);
-  const { bytesRead } = await handle.read(buffer, 0, lineBytesMax, position);
-  const read = buffer.subarray(0, bytesRead);
+function linesIn(read: Buffer, linesMax: number) {
   const lines: string[] = [];
   let bytes = 0;
   for (
@@ -69,8 +97,6 @@ async function linesAt(path: string, position: number, linesMax: number) {
     lines.push(read.toString("utf8", bytes, end).replace(/\r$/, ""));
     bytes = end + 1;
   }
-  if (bytes === 0 && bytesRead === lineBytesMax)
-    throw new Error(`The line at byte ${position} is longer than ${lineBytesMax} bytes`);
   return { lines, bytes };
 }
 
@@ -84,6 +110,7 @@ export const fileSink = defineSink({
     const path = context.file(context.config.file);
     await mkdir(dirname(path), { recursive: true });
     const json = await converterOf("value", {});
+    if (await endsAmidLine(path)) await appendFile(path, "\n");
     const handle = await open(path, "a");
     let isSynced = true;
     return {
@@ -102,3 +129,10 @@ export const fileSink = defineSink({
     };
   },
 });
+
+/** As a crash or a full disk leaves it. A file that may only be written counts as whole. */
+async function endsAmidLine(path: string): Promise<boolean> {
+  const { size } = await stat(path).catch(() => ({ size: 0 }));
+  await using handle = size === 0 ? null : await open(path).catch(() => null);
+  return handle !== null && (await handle.read(Buffer.alloc(1), 0, 1, size - 1)).buffer[0] !== 10;
+}

@@ -1,0 +1,46 @@
+import { expect, test } from "bun:test";
+import { appendFileSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileSink, fileSource } from "../../src/connect/connectors/file.ts";
+import { contextOf, readSource, writeSink } from "../../src/connect/harness.ts";
+import { scratchFolder } from "./rest.ts";
+
+test("a file that is rotated is read to its end first", async () => {
+  using folder = scratchFolder();
+  const file = join(folder.path, "log");
+  writeFileSync(file, "a\n");
+  const context = contextOf(fileSource, { file, topic: "t" }, new AbortController().signal);
+  const lines: unknown[] = [];
+  for await (const batch of fileSource.read({ ...context, offset: () => null, preview: false })) {
+    lines.push(...batch.records.map(({ value }) => value));
+    if (lines.includes("new")) break;
+    if (lines.length > 1) continue;
+    appendFileSync(file, "b\n");
+    renameSync(file, `${file}.1`);
+    writeFileSync(file, "new\n");
+  }
+  expect(lines).toEqual(["a", "b", "new"]);
+});
+
+test.each([
+  ["has grown", "a\nb\nc\n", {}, ["c"]],
+  ["was cut and has grown beyond the position", "first\nnext\n", {}, ["first", "next"]],
+  ["has its position set by hand", "a\nb\n", { position: 2 }, ["b"]],
+])("the source goes on rightly in a file that %s", async (_, text, edit, lines) => {
+  using folder = scratchFolder();
+  const settings = { file: join(folder.path, "log"), topic: "t" };
+  writeFileSync(settings.file, "a\nb\n");
+  const [[key, offset]] = (await readSource(fileSource, settings, { count: 2 })).offsets;
+  writeFileSync(settings.file, text);
+  const offsets = new Map([[key, { ...offset, ...edit }]]);
+  const { records } = await readSource(fileSource, settings, { count: 1, offsets });
+  expect(records.map(({ value }) => value)).toEqual(lines);
+});
+
+test("the sink does not join a line to one that was cut off", async () => {
+  using folder = scratchFolder();
+  const file = join(folder.path, "out");
+  writeFileSync(file, "12");
+  for (const value of ["123", "4"]) await writeSink(fileSink, { file }, [{ topic: "t", value }]);
+  expect(readFileSync(file, "utf8")).toBe("12\n123\n4\n");
+});
