@@ -84,8 +84,12 @@ export interface SinkWriter {
   /** Without flush(): they are stored when it resolves. After a DataError halves of the batch come again, in order. */
   write(records: readonly SinkRecord[]): Promise<void>;
   /** For sinks that buffer: called about once a second, also when nothing comes, and with `closing` at the end. Resolves
-   *  with the first record of each partition that is still not stored; none: all are. */
-  flush?(how: { readonly closing: boolean }): Promise<readonly Origin[] | void>;
+   *  with the first record of each partition that is still not stored; none: all are. `reached`: the next offsets, also
+   *  behind records that were filtered out or became dead letters; a sink that gives `start` stores them. */
+  flush?(how: {
+    readonly closing: boolean;
+    readonly reached?: readonly Origin[];
+  }): Promise<readonly Origin[] | void>;
   close?(): Promise<void>;
 }
 

@@ -67,8 +67,8 @@ export class Delivery {
   }
 
   /** The first record of each partition that is not stored yet. */
-  async flush(closing: boolean): Promise<readonly Origin[]> {
-    return (await this.#persist(async () => await this.#parts.writer.flush?.({ closing }))) ?? [];
+  async flush(how: { closing: boolean; reached: readonly Origin[] }): Promise<readonly Origin[]> {
+    return (await this.#persist(async () => await this.#parts.writer.flush?.(how))) ?? [];
   }
 
   async #write(pairs: readonly Pair[]): Promise<Obstacle | null> {

@@ -100,9 +100,9 @@ export class SinkSession {
         });
         const goesOn = (): boolean => !isDue && !signal.aborted;
         while (goesOn()) await this.#deliver(delivery, await reader.next(), fence);
-        await this.#commit(await delivery.flush(false), fence);
+        await this.#flush(delivery, fence, { closing: false });
       } while (!signal.aborted && !(await this.#haveTopicsChanged()));
-      await this.#commit(await delivery.flush(true), fence);
+      await this.#flush(delivery, fence, { closing: true });
     } finally {
       signal.removeEventListener("abort", wake);
       reader.close();
@@ -117,7 +117,7 @@ export class SinkSession {
     this.#reach(obstacle === null ? next : nextBefore(arrival, obstacle.origin));
     if (letters.length > 0) this.#progress.used(topic);
     if (obstacle === null) return;
-    await this.#commit(await delivery.flush(true), fence);
+    await this.#flush(delivery, fence, { closing: true });
     throw obstacle.error;
   }
 
@@ -130,6 +130,11 @@ export class SinkSession {
     if (others > 0)
       this.#task.log("warn", `Passed over ${others} dead letters of topics that it does not read`);
     return wanted;
+  }
+
+  async #flush(delivery: Delivery, fence: Fence, { closing }: { closing: boolean }): Promise<void> {
+    const reached = [...this.#delivered.values()];
+    await this.#commit(await delivery.flush({ closing, reached }), fence);
   }
 
   #reach(places: readonly SinkPartition[]): void {
@@ -194,9 +199,13 @@ export class SinkSession {
     const { retryEnds } = spec.config;
     if (retryEnds === undefined) return [];
     const of = { topics: await describe(client, [name]), reset: "earliest" } as const;
-    return (await assign(client, this.#instance.context, of))
-      .map((one) => ({ ...one, until: retryEnds[one.partition] ?? 0 }))
-      .filter(({ offset, until }) => offset < until);
+    const places = (await assign(client, this.#instance.context, of)).map((one) => ({
+      ...one,
+      until: retryEnds[one.partition] ?? 0,
+    }));
+    // Their offsets are renewed too: if they expired, all these letters would be tried once more.
+    this.#reach(places.filter(({ offset, until }) => offset >= until));
+    return places.filter(({ offset, until }) => offset < until);
   }
 
   async #haveTopicsChanged(): Promise<boolean> {

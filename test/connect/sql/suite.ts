@@ -288,6 +288,15 @@ function refusalTests(target: Target): void {
     expect(await linesOf(target, "SELECT id FROM Picky ORDER BY id")).toEqual(["1", "2"]);
   });
 
+  test("the position moves over records that are not written", async () => {
+    await using sink = await open(target, "passed");
+    const reached = [{ topic: "passed", partition: 0, offset: 3 }];
+    await sink.flush!({ closing: false, reached });
+    await using next = await open(target, "passed");
+    expect(next.start).toEqual(reached);
+    await sink.write(placed({ topic: "passed", offset: 3 }, ids(0, 1)));
+  });
+
   test("a missing table is the settings' fault, and is told with the cure", async () => {
     const writing = writeSink(sqlSink, target.connection, [{ topic: "absent", value: { id: 1 } }]);
     expect(await failureOf(writing)).toStartWith(

@@ -5,7 +5,14 @@
 
 import type { Origin, SinkRecord } from "../../data.ts";
 import type { SinkPartition } from "../../plugin.ts";
-import { quotedTable, runAlone, select, type Cell, type Database } from "./database.ts";
+import {
+  inTransaction,
+  quotedTable,
+  runAlone,
+  select,
+  type Cell,
+  type Database,
+} from "./database.ts";
 import type { SqlSinkContext } from "./sink-settings.ts";
 import { findTable } from "./tables.ts";
 
@@ -17,6 +24,8 @@ interface Position {
   readonly key: readonly Cell[];
   next: number;
 }
+
+type Move = { readonly position: Position; readonly end: number };
 
 export class Positions {
   readonly #database: Database;
@@ -58,14 +67,29 @@ export class Positions {
   }
 
   /** Moves them behind these records, first thing in a transaction. What it returns is called after the commit. */
-  async advance(records: readonly SinkRecord[]): Promise<() => void> {
-    const ends = new Map(
-      records.map(({ origin }) => [`${origin.partition} ${origin.topic}`, origin.offset + 1]),
-    );
-    const moves = this.#positions.flatMap((position) => {
+  advance(records: readonly SinkRecord[]): Promise<() => void> {
+    const ends = records.map(({ origin }) => ({ ...origin, offset: origin.offset + 1 }));
+    return this.#move(this.#movesTo(ends));
+  }
+
+  /** Moves them over records that never came to be written. Else the next task would read those again, and write a dead
+   *  letter both from its topic and by its retry. */
+  async passTo(reached: readonly Origin[]): Promise<void> {
+    const moves = this.#movesTo(reached).filter(({ position, end }) => end > position.next);
+    if (moves.length === 0) return;
+    const moved = await inTransaction(this.#database, () => this.#move(moves));
+    moved();
+  }
+
+  #movesTo(places: readonly Origin[]): Move[] {
+    const ends = new Map(places.map((one) => [`${one.partition} ${one.topic}`, one.offset]));
+    return this.#positions.flatMap((position) => {
       const end = ends.get(`${position.partition.partition} ${position.partition.topic}`);
       return end === undefined ? [] : [{ position, end }];
     });
+  }
+
+  async #move(moves: readonly Move[]): Promise<() => void> {
     const where = equal(this.#database, [...keys, "next_offset"], 2);
     const sql = `UPDATE ${this.#table} SET ${equal(this.#database, ["next_offset"])} WHERE ${where}`;
     for (const { position, end } of moves) {

@@ -70,6 +70,10 @@ class SqlWriter implements SinkWriter {
     moved?.();
   }
 
+  async flush({ reached = [] }: { readonly reached?: readonly Origin[] }): Promise<void> {
+    await this.#positions?.passTo(reached);
+  }
+
   async close(): Promise<void> {
     this.#database.close();
   }

@@ -1,0 +1,79 @@
+// One task of a sink after another, in this process.
+
+import { afterAll, expect, spyOn, test } from "bun:test";
+import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { connect } from "../../edge/client/client.ts";
+import type { ConnectorSpec } from "../../src/connect/connector-spec.ts";
+import { run } from "../../src/connect/runtime/connector-job.ts";
+import { groupOffsets } from "../../src/connect/runtime/offsets.ts";
+import type { Task } from "../../src/jobs/task.ts";
+import { startBroker } from "../../src/testing/index.ts";
+import { systemWorld } from "../../src/world.ts";
+import { eventually, scratchFolder } from "./rest.ts";
+
+const folder = scratchFolder();
+const broker = await startBroker();
+const client = connect(broker.url);
+const database = new DatabaseSync(join(folder.path, "db"));
+afterAll(async () => {
+  database.close();
+  await broker[Symbol.asyncDispose]();
+  folder[Symbol.dispose]();
+});
+
+/** Copies the topic `name` until the group's offsets add up to `sum`. */
+async function copy(name: string, sum: number, retryEnds?: number[]): Promise<void> {
+  const over = new AbortController();
+  const settings = {
+    name,
+    topics: name,
+    "connector.class": "sql-sink",
+    "connection.url": "jdbc:sqlite:db",
+    "errors.tolerance": "all",
+    "errors.deadletterqueue.topic.name": `${name}-dead`,
+  };
+  const setTimer = (ms: number, fire: () => void) => systemWorld.setTimer(ms / 20, fire);
+  const running = run({
+    client,
+    index: 0,
+    spec: { name, tasks: 1, config: { settings, hidden: [], retryEnds } },
+    folders: { files: folder.path, plugins: null, secrets: null },
+    world: { ...systemWorld, setTimer },
+    signal: over.signal,
+    raiseFence: () => client.raiseFence(name),
+    mayGoOn: async () => true,
+    answer() {},
+    log() {},
+    warn() {},
+    report() {},
+  } as unknown as Task<ConnectorSpec>);
+  const reached = eventually(
+    () => groupOffsets(client, name),
+    (all) => all.reduce((total, { offset }) => total + offset, 0) === sum,
+  );
+  await Promise.all([running, reached.finally(() => over.abort())]);
+}
+
+/** The second of two records is refused, and tried again once its cause is mended. */
+async function retryLast(name: string): Promise<void> {
+  database.exec(`CREATE TABLE ${name} (id, n); CREATE UNIQUE INDEX cause ON ${name} (n)`);
+  await broker.send(name, [{ value: { id: 1, n: 0 } }, { value: { id: 2, n: 0 } }]);
+  await copy(name, 2);
+  database.exec("DROP INDEX cause");
+  await copy(name, 3, [1]);
+}
+
+test("a dead letter that was its partition's last record is written once by a retry", async () => {
+  await retryLast("last");
+  expect(database.prepare("SELECT id FROM last").all()).toEqual([{ id: 1 }, { id: 2 }]);
+});
+
+test("later tasks renew the offset behind retried letters, which would else expire", async () => {
+  await retryLast("kept");
+  using commits = spyOn(client, "atomically");
+  await copy("kept", 3, [1]);
+  expect(commits.mock.calls.flatMap(([, how]) => how?.offsets?.offsets)).toContainEqual(
+    expect.objectContaining({ topic: "kept-dead", offset: 1 }),
+  );
+});
