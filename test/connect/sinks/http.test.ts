@@ -222,6 +222,42 @@ test.each<[string, string, string | null, (at: number) => [number[], unknown?], 
   expect(warnings).toEqual(told === null ? [] : [expect.stringContaining(told)]);
 });
 
+test("the token of an empty page is committed, for it may stand for now", async () => {
+  await using server = serve(({ url }) =>
+    Response.json({ data: url.endsWith("=") ? [] : [1], next: "now" }),
+  );
+  const settings = {
+    url: `${server.url}/?at=\${offset}`,
+    topic: "t",
+    "http.offset.mode": cursor,
+    "http.response.data.json.pointer": "/data",
+    "http.next.page.json.pointer": "/next",
+  };
+  const { offsets } = await readSource(httpSource, settings, { count: 0 });
+  expect([...offsets.values()]).toMatchObject([{ offset: "now", seen: 0 }]);
+});
+
+test.each([
+  [{ "http.offset.json.pointer": "/time" }, {}],
+  [{}, { "http.offset.mode": counted }],
+  [
+    { "http.offset.mode": counted, "http.request.parameters": "a=1" },
+    { "http.offset.mode": counted },
+  ],
+])("an offset taken with %j is not used with %j", async (before, after) => {
+  await using server = serve(() => Response.json([{ id: 7, time: 1_700_000_000 }]));
+  const settings = {
+    url: server.url,
+    topic: "t",
+    "http.request.parameters": "at=${offset}",
+    "http.offset.mode": chained,
+    "http.offset.json.pointer": "/id",
+  };
+  const { offsets } = await readSource(httpSource, { ...settings, ...before }, { count: 1 });
+  const next = readSource(httpSource, { ...settings, ...after }, { count: 1, offsets });
+  expect(await failureOf(next)).toContain("was taken by");
+});
+
 test("a node calls no private address but those that its operator allows", async () => {
   await using server = serve();
   await using broker = await startBroker({ jobs: { allowPrivate: ["localhost"] } });

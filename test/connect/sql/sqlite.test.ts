@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { sqlSink } from "../../../src/connect/connectors/sql/sink.ts";
 import { sqlSource } from "../../../src/connect/connectors/sql/source.ts";
-import { readSource, writeSink } from "../../../src/connect/harness.ts";
+import { contextOf, readSource, writeSink } from "../../../src/connect/harness.ts";
 import { startBroker } from "../../../src/testing/index.ts";
 import { connectAt, eventually, scratchFolder } from "../rest.ts";
 import { failureOf } from "../sinks/open-sink.ts";
@@ -127,7 +127,54 @@ test("a row's time may be a text, seconds or ms", async () => {
   };
   const { records, offsets } = await readSource(sqlSource, settings, { count: 2 });
   expect(records).toMatchObject([{ value: { id: 1 } }, { value: { id: 2 } }]);
-  expect([...offsets.values()]).toEqual([{ timestamp: "2023-11-14 22:13:20.001" }]);
+  expect([...offsets.values()]).toEqual([{ timestamp: "2023-11-14 22:13:20.001", by: "at" }]);
+});
+
+test.each([
+  ["incrementing", { "incrementing.column.name": "nr" }, "was taken by id"],
+  ["timestamp", { "timestamp.column.name": "made" }, "was taken by at"],
+  ["timestamp+incrementing", { mode: "incrementing" }, "was taken by at+id"],
+  ["incrementing", { "incrementing.column.name": "ID" }, "no failure"],
+  ["timestamp", { mode: "timestamp+incrementing" }, "no failure"],
+  ["incrementing", { mode: "timestamp+incrementing" }, "no failure"],
+  ["incrementing", { mode: "bulk" }, "no failure"],
+])("an offset of %s, then %j: %s", async (mode, change, told) => {
+  const settings = {
+    "connection.url": `jdbc:sqlite:${path}`,
+    mode,
+    query: `SELECT 5 id, 1 nr, '2020-01-05' at, '2020-01-01' made UNION
+      SELECT 6, 2, '2020-01-06', '2020-01-02' UNION SELECT 9, 9, '2020-01-09', '2020-01-09'`,
+    "topic.prefix": "q",
+    "incrementing.column.name": "id",
+    "timestamp.column.name": "at",
+    "batch.max.rows": "1",
+  };
+  const { offsets } = await readSource(sqlSource, settings, { count: 1 });
+  const next = readSource(sqlSource, { ...settings, ...change }, { count: 1, offsets });
+  expect(await failureOf(next)).toContain(told);
+});
+
+test("timestamp.initial=-1 keeps the first rows of a table that is made later", async () => {
+  database.exec("CREATE TABLE early (at TEXT)");
+  const settings = {
+    "connection.url": `jdbc:sqlite:${path}`,
+    mode: "timestamp",
+    "table.whitelist": "early,later",
+    "timestamp.column.name": "at",
+    "timestamp.initial": "-1",
+    "poll.interval.ms": "10",
+  };
+  let now = Date.UTC(2020, 0);
+  const context = contextOf(sqlSource, settings, new AbortController().signal);
+  const world = { ...context.world, now: () => now };
+  const batches = sqlSource.read({ ...context, world, offset: () => null, preview: false });
+  for await (const { records } of batches) {
+    if (records.length > 0) return expect(records[0].value).toEqual({ at: "2021-01-01" });
+    database.exec(
+      "CREATE TABLE IF NOT EXISTS later AS SELECT '2021-01-01' at UNION SELECT '2023-01-01'",
+    );
+    now = Date.UTC(2022, 0);
+  }
 });
 
 test("a BOOLEAN is true by any number but 0, and by its name", async () => {

@@ -13,6 +13,7 @@ import { anyJson } from "../../converters/json-writer.ts";
 import { defineSource, pause, type SourceBatch, type SourceContext } from "../../plugin.ts";
 import { isOk, toldBy } from "../../remote.ts";
 import { inBatches } from "../../batches.ts";
+import { checkBasis } from "../offset-basis.ts";
 import { Endpoint, endpointErrors, endpointSettings, filled, templateFault } from "./endpoint.ts";
 import { Paging, type Page, type Place } from "./paging.ts";
 
@@ -92,12 +93,19 @@ async function* read(context: SourceContext<Settings>): AsyncGenerator<SourceBat
   const initial =
     config["http.initial.offset"] ||
     (config["http.offset.mode"] === "SIMPLE_INCREMENTING" ? "0" : "");
-  const places = names.map((entityName): Place => {
-    const { offset = initial, seen = 0 } = context.offset({ entityName }) ?? {};
-    return { offset: String(offset), seen: Number(seen) };
-  });
   // A request without ${offset} is the same each time: it is a reading, taken once an interval.
   const isPaged = requestOf(config).includes("${offset}");
+  const by = {
+    SIMPLE_INCREMENTING: isPaged ? "SIMPLE_INCREMENTING" : "requests without ${offset}",
+    CHAINING: `CHAINING ${config["http.offset.json.pointer"]}`,
+    CURSOR_PAGINATION: "CURSOR_PAGINATION",
+  }[config["http.offset.mode"]];
+  const places = names.map((entityName): Place => {
+    const stored = context.offset({ entityName });
+    if (isPaged) checkBasis(stored, [by], entityName || "the API");
+    const { offset = initial, seen = 0 } = stored ?? {};
+    return { offset: String(offset), seen: Number(seen) };
+  });
   const warners = names.map(
     (entity) => (name: string, message: string | null) =>
       context.warn(`${name} ${entity}`, message && (entity && `${entity}: `) + message),
@@ -117,9 +125,12 @@ async function* read(context: SourceContext<Settings>): AsyncGenerator<SourceBat
           waitMs = Math.min(waitMs, items.length > 0 ? 0 : emptyPageWaitMs);
         places[index] = next;
         const topic = filled(config["topic.name.pattern"], { entityName });
+        const position = { partition: { entityName }, offset: { ...next, by } };
+        // The first request may mean "from now on", and an old token may expire.
+        if (items.length === 0 && isMoved) yield { records: [], ...position };
         yield* inBatches(
           items.map((value) => ({ topic, value })),
-          { partition: { entityName }, offset: next },
+          position,
         );
       }
       if (waitMs > 0) await pause(context, waitMs);

@@ -8,6 +8,7 @@ import { inBatches } from "../../batches.ts";
 import { dayMs } from "../../converters/value-text.ts";
 import { int64, logical, scaleOf, structSchema, type Schema } from "../../data.ts";
 import type { Position, SourceBatch } from "../../plugin.ts";
+import { checkBasis } from "../offset-basis.ts";
 import { quoted, select, type Column, type Database, type Rows } from "./database.ts";
 import type { SqlSourceContext } from "./source.ts";
 
@@ -16,6 +17,8 @@ export interface Polled {
   readonly name: readonly string[] | null;
   /** What stands behind FROM. */
   readonly from: string;
+  /** Without a position, rows count after this time, in ms; null: all do. */
+  readonly initialMs: number | null;
 }
 
 /** The connection that a task's polls share. */
@@ -53,6 +56,8 @@ export class Poll {
   readonly #partition: Position;
   /** Of `timestamp` and `incrementing`, those that the mode has, in this order. */
   readonly #parts: readonly string[];
+  /** Their columns. */
+  readonly #by: string;
   #position: Position | null;
   /** Of the last rows that this task has read: their mark, and how many had it. */
   #tied = { mark: "", count: 0 };
@@ -69,17 +74,19 @@ export class Poll {
       polled.name === null ? { query: "query" } : { protocol: "1", table: polled.name.join(".") };
     this.#parts = context.config.mode.split("+").filter((part) => part !== "bulk");
     this.#position = context.offset(this.#partition);
+    const columns = this.#parts.map((part) =>
+      String(Reflect.get(context.config, `${part}.column.name`)).toLowerCase(),
+    );
+    this.#by = columns.join("+");
+    // Without its first part all is read anew; without its second, the rows of its time.
+    if (this.#position?.[this.#parts[0]] !== undefined)
+      checkBasis(this.#position, [this.#by, columns[0]], this.#where);
   }
 
   async *newRows(): AsyncGenerator<SourceBatch> {
-    const { config } = this.#context;
-    if (
-      this.#position === null &&
-      this.#parts[0] === "timestamp" &&
-      config["timestamp.initial"] !== null
-    ) {
-      const initial = config["timestamp.initial"];
-      this.#position = { timestamp: initial < 0 ? this.#context.world.now() : initial };
+    const { initialMs } = this.#polled;
+    if (this.#position === null && this.#parts[0] === "timestamp" && initialMs !== null) {
+      this.#position = { timestamp: initialMs };
       yield { records: [], partition: this.#partition, offset: this.#position };
     }
     const order = await this.#order();
@@ -285,7 +292,8 @@ export class Poll {
       .slice(columns.length)
       .map((mark) => (typeof mark === "bigint" ? String(mark) : (mark as string | number)));
     this.#position = Object.fromEntries(this.#parts.map((part, at) => [part, marks[at]]));
-    yield* inBatches(records, { partition: this.#partition, offset: this.#position });
+    const offset = { ...this.#position, by: this.#by };
+    yield* inBatches(records, { partition: this.#partition, offset });
   }
 
   #noteMarks(rows: readonly Row[]): void {

@@ -68,7 +68,7 @@ const settings = {
   "timestamp.initial": int({
     min: -1,
     max: 253e12,
-    doc: "Only rows after this time, in ms since 1970; -1: now.",
+    doc: "Only rows after this time, in ms since 1970; -1: when the task starts.",
   }),
   "numeric.mapping": oneOf(["none", "best_fit"], {
     default: "none",
@@ -123,6 +123,9 @@ async function* read(context: SqlSourceContext): AsyncGenerator<SourceBatch> {
       "limit",
       "New rows are looked for in the query's result, so those beyond its LIMIT are never read. Leave it out: batch.max.rows bounds a fetch",
     );
+  // One time for all tables, however late their turn comes.
+  const initialMs =
+    config["timestamp.initial"] === -1 ? context.world.now() : config["timestamp.initial"];
   const link = {
     database: await openDatabase(context, "read"),
     async reopen() {
@@ -137,7 +140,7 @@ async function* read(context: SqlSourceContext): AsyncGenerator<SourceBatch> {
   try {
     while (!signal.aborted) {
       for (const [name, from] of await sourcesOf(link.database, context)) {
-        if (!polls.has(from)) polls.set(from, new Poll(context, link, { name, from }));
+        if (!polls.has(from)) polls.set(from, new Poll(context, link, { name, from, initialMs }));
         yield* polls.get(from)!.newRows();
       }
       await pause(context, config["poll.interval.ms"]);
