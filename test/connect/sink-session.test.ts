@@ -22,6 +22,8 @@ afterAll(async () => {
   folder[Symbol.dispose]();
 });
 
+const setTimer = (ms: number, fire: () => void) => systemWorld.setTimer(ms / 20, fire);
+
 /** Copies the topic `name` until the group's offsets add up to `sum`. */
 async function copy(name: string, sum: number, retryEnds?: number[]): Promise<void> {
   const over = new AbortController();
@@ -33,7 +35,6 @@ async function copy(name: string, sum: number, retryEnds?: number[]): Promise<vo
     "errors.tolerance": "all",
     "errors.deadletterqueue.topic.name": `${name}-dead`,
   };
-  const setTimer = (ms: number, fire: () => void) => systemWorld.setTimer(ms / 20, fire);
   const running = run({
     client,
     index: 0,
