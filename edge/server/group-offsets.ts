@@ -212,7 +212,9 @@ async function offsetsOf(
   const stored = await storedOffsets(call.inGroup(group));
   if ("ok" in stored) return stored;
   const own = stored.topics.find((one) => one.topic === topic)?.partitions ?? [];
-  return new Map(own.map(({ partition, offset }) => [partition, offset]));
+  // Kafka's clients may commit -1, and read it as no offset.
+  const committed = own.filter(({ offset }) => offset >= 0);
+  return new Map(committed.map(({ partition, offset }) => [partition, offset]));
 }
 
 /** Where each partition goes; those that are left out stay. */

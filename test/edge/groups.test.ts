@@ -506,6 +506,16 @@ describe("offsets without membership", () => {
     }
   });
 
+  test("do not follow another group's -1, by which Kafka's clients mean no offset", async () => {
+    const { topicId } = node.broker.topics.named("orders")!;
+    const partitions = [{ partition: 0, offset: -1, leaderEpoch: -1, metadata: "" }];
+    const nobody = { memberId: "", generation: -1, instanceId: null, knowsEpochs: true };
+    const topics = [{ topic: "orders", topicId, partitions }];
+    const request = { kind: "commitOffsets", groupId: "audit", ...nobody, topics } as const;
+    await node.broker.groups.ask(request, { where: "anywhere" });
+    expect(await move({ group: "audit" })).toMatchObject({ code: "no_committed_offset" });
+  });
+
   test("move once, however often a partition is named", async () => {
     const moved = await move({ timestamp: 1 }, { partitions: [0, 0, 0] });
     expect(moved).toMatchObject({ items: [{ partition: 0, new: 0 }] });
