@@ -133,11 +133,12 @@ const noMember = ({ lag, lagMs, partitions }: Group): Finding => ({
 });
 
 function restartAdvice(partitions: Group["partitions"]): string {
-  const passed = partitions.find(
+  const passed = partitions.filter(
     (row) => row.lag > 0 && (row.offset ?? Infinity) < row.logStartOffset,
   );
-  if (passed === undefined) return "Start its application. It goes on where it stopped.";
-  return `Its offset in partition ${passed.partition} of ${passed.topic} was deleted from the log. Move it to the first record before you start its application: by their default auto.offset.reset, Kafka's consumers skip all that waits there.`;
+  if (passed.length === 0) return "Start its application. It goes on where it stopped.";
+  const topics = [...new Set(passed.map(({ topic }) => topic))].join(", ");
+  return `In ${topics} it stands before the first record that is left. By their default auto.offset.reset, Kafka's consumers then skip all that waits. Before you start its application, run for each topic: rivulet groups reset GROUP --topic TOPIC --to +0`;
 }
 
 const noMemberLately = (group: Group): Finding => ({

@@ -141,7 +141,8 @@ test("a sink's group has no members, which does not mean that nobody reads", () 
 
 test("a group that retention has passed is not told that it goes on where it stopped", () => {
   const row = { topic: "t", partition: 0, offset: 10, logStartOffset: 250, lag: 50, lagMs: 9_000 };
-  const group = { name: "g", members: [], partitions: [row], ...row } as unknown as Group;
+  const partitions = [row, { ...row, partition: 1 }, { ...row, topic: "u" }];
+  const group = { name: "g", members: [], partitions, ...row } as unknown as Group;
   const [{ advice }] = diagnose(group, progressOf(group, null), null);
-  expect(advice).toMatch(/^Its offset in partition 0 of t was deleted.*auto.offset.reset/);
+  expect(advice).toMatch(/^In t, u .*auto.offset.reset.*--topic TOPIC --to \+0$/);
 });
