@@ -218,7 +218,7 @@ function refuseTaken(taken: readonly PlannedTopic[]): void {
     .slice(0, 20)
     .map(({ topic, notes }) => topic.name + notes.map((note) => ` (${note})`).join(""));
   const more = taken.length > names.length ? ` and ${taken.length - names.length} more` : "";
-  const detail = `A restore never overwrites, and the cluster has ${names.join(", ")}${more}. Delete what is in the way, choose others by --topic, or give one another name by --as`;
+  const detail = `A restore never overwrites, and the cluster has ${names.join(", ")}${more}. Choose others by --topic, give one another name by --as, or delete what is in the way, with all that the backup lacks`;
   throw new Fault("topic_already_exists", detail);
 }
 

@@ -189,7 +189,7 @@ export class Supervisor {
       throw conflict(
         isMirrored(topic) && owner.mirror === link.mirror.name
           ? "The source has made it anew, so this may be the last copy of the old records. Save them, then delete it here to mirror the new one"
-          : "Another topic of that name is here. Delete it to mirror the source's",
+          : "Another topic of that name is here, with records of its own. Save them, then delete it to mirror the source's",
       );
     // Who may only read a topic of this cluster must not get it by claiming a takeover.
     if (topic.owner === undefined || owner.wanted === "promote") return;
@@ -205,7 +205,9 @@ export class Supervisor {
     if (isSameTakeover(last, owner.history.at(-1)!))
       return owner.other === null ? undefined : await this.#keepUp(topic, source);
     if (last.epoch === owner.history.at(-1)!.epoch)
-      throw conflict(`Two clusters were promoted in epoch ${last.epoch}. Delete the topic in one`);
+      throw conflict(
+        `Two clusters were promoted in epoch ${last.epoch}. Each may have records that the other lacks: save the topic in one, then delete it there`,
+      );
     // Only a release, which needs alter on this cluster, ends the writes here.
     if (owner.other === null)
       throw conflict(

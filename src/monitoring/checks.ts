@@ -54,7 +54,7 @@ const checks: readonly Check[] = [
           ),
     fails: ({ of }) => of("rivulet_disk_full") > 0,
     warns: (m) => free(m) < Math.max(gib, 0.15 * used(m)),
-    advice: "Grow the volume, or lower retention.ms of the largest topics",
+    advice: "Grow the volume, or see DiskFullSoon at /docs/alerts",
   },
   {
     check: "flush time",

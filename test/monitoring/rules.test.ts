@@ -71,3 +71,8 @@ test("the step that saves a group's records shortens no topic's retention", () =
   const { steps } = rules.find(({ name }) => name === "ConsumerLosingRecords")!;
   expect(steps.join().match(/retention.ms=-?\d+/g)).toEqual(["retention.ms=-1"]);
 });
+
+test("the steps that make room on a disk spare what is in the tier", () => {
+  for (const { steps } of rules.filter(({ name }) => name.startsWith("DiskFull")))
+    expect(steps.join().match(/[a-z.]*retention.ms/)?.[0]).toBe("local.retention.ms");
+});

@@ -96,7 +96,7 @@ export const rules: readonly Rule[] = [
       "The node takes no more records, and loses none. It hands its leaderships over. Writes go on where a majority of the replicas has room, but the other disks may be nearly as full.",
     steps: [
       "Grow the volume, or delete something else on it. Never delete a file in the data folder. The node notices room within seconds.",
-      "Or keep less: the console's list of topics shows the largest, and `rivulet topics alter TOPIC --set retention.ms=86400000` deletes what is older than a day, for good, at the next check of retention: that may be five minutes away. `rivulet topics delete TOPIC` makes room at once. A replica that has missed records since its disk filled follows only when it has room for those, or when all that it holds is deleted. Old records go only when a majority of a partition's replicas runs and follows, else a deletion of records answers `storage_full` and names the full node. Then first start the nodes that are down, or make room, or delete a whole topic. Where most disks have no byte left and `journal/ballast` is used up, only step 1 helps; a node that cannot start says how many bytes it needs.",
+      "Or keep less: the console's list of topics shows the largest. Of a tiered topic lower local.retention.ms, which loses nothing. Of another, `rivulet topics alter TOPIC --set retention.ms=86400000` deletes what is older than a day, for good and in its mirrors too, at the next check of retention: that may be five minutes away. `rivulet topics delete TOPIC` makes room at once. A replica that has missed records since its disk filled follows only when it has room for those, or when all that it holds is deleted. Old records go only when a majority of a partition's replicas runs and follows, else a deletion of records answers `storage_full` and names the full node. Then first start the nodes that are down, or make room, or delete a whole topic. Where most disks have no byte left and `journal/ballast` is used up, only step 1 helps; a node that cannot start says how many bytes it needs.",
       "`rivulet doctor` shows the room on the other nodes.",
     ],
   },
@@ -148,7 +148,7 @@ export const rules: readonly Rule[] = [
     steps: [
       "`rivulet groups describe GROUP` shows the topic, and `rivulet topics describe TOPIC` its own retention.ms, if any: note it. Gain time first: `rivulet topics alter TOPIC --set retention.ms=-1` lets nothing expire by age. The disks fill meanwhile, so undo that once the group has caught up.",
       "Then go on as for ConsumerBehind.",
-      "A group keeps its offsets in topics that it reads no more, and outlives its reader. If only those are behind, delete them or the group.",
+      "A group keeps its offsets in topics that it reads no more. If it is behind only in such a topic, delete its offsets there: `rivulet groups delete GROUP --topic TOPIC`.",
     ],
   },
   {
@@ -217,7 +217,7 @@ export const rules: readonly Rule[] = [
     steps: [
       "`rivulet_tier_task_failures_total` in /metrics shows at which node. Its log says why.",
       "Most often the bucket, its credentials or the way to it must be mended. The work goes on by itself, and this ends five minutes later.",
-      "If an object is lost, put it back. Or give up its records and all before them: `DELETE /v1/topics/TOPIC/partitions/N/records?before=OFFSET`, with the offset behind the last that the log names.",
+      "If the log names an object, look for it in the bucket: a read also fails where nothing is lost. If it is missing or damaged, put it back. Only if there is no copy, give up its records and all before them, the readable ones too: `DELETE /v1/topics/TOPIC/partitions/N/records?before=OFFSET`, with the offset behind the last that this object holds.",
     ],
   },
   {
@@ -266,7 +266,8 @@ export const rules: readonly Rule[] = [
     meaning: "That is, if it goes on filling as in the last hour. Nothing is refused yet.",
     steps: [
       "The console's list of topics shows which one grows. If that is a mistake, stop its writer.",
-      "Grow the volume, lower retention.ms or retention.bytes, or add a node: `rivulet cluster add` (with `--secure`: `rivulet cluster invite`).",
+      "Grow the volume, or add a node: `rivulet cluster add` (with `--secure`: `rivulet cluster invite`).",
+      "Or keep less. Of a tiered topic lower local.retention.ms, which loses nothing. A lower retention.ms or retention.bytes deletes records for good, in the tier and in mirrors too.",
     ],
   },
   {

@@ -23,7 +23,7 @@ export function checkShape(
     ...wanted.views.flatMap((view) => viewDifference(view, stored.views)),
   ];
   if (differences.length === 0) return;
-  const advice = `Run \`rivulet apps reset ${app}\` to compute it again, or give the app a new name`;
+  const advice = `Run \`rivulet apps reset ${app}\` to compute it again from what its inputs still hold, or give the app a new name`;
   throw new Fault(
     "state_mismatch",
     `Cannot run ${app} on the state of another version:\n  ${differences.join("\n  ")}\n${advice}`,
