@@ -65,7 +65,7 @@ function successor(
   // The others would hand it on, and one that is being replaced may be too damaged to lead.
   const deputies = deputiesOf(replica, state).filter((one) => isCaughtUp(one));
   return least(deputies.length > 0 ? deputies : fit, ({ identity, matchIndex, full }) => [
-    -matchIndex,
+    0 - matchIndex,
     Number(full),
     given.get(identity.nodeId) ?? 0,
   ]).identity.nodeId;
