@@ -384,26 +384,65 @@ const parted = `CREATE TABLE items (id int PRIMARY KEY, version int) PARTITION B
   CREATE TABLE part PARTITION OF items DEFAULT; INSERT INTO items VALUES (1, 0)`;
 const rewrite = "ALTER TABLE items ALTER version TYPE bigint";
 
-test.each([
-  ["is rewritten", items],
-  ["has a partition rewritten", parted],
-])("a table that %s between the view and its lock is not taken for empty", async (_, setup) => {
-  await using trial = await trialOf(subject, setup, {
-    "publish.via.partition.root": "true",
-    "table.include.list": "public.items",
-  });
-  const { reading } = trial;
-  // The first call is for the publication, the second in the view.
+/** The tables are listed once before the view, and once in it. */
+function onceInView(act: () => Promise<unknown>): void {
   const tables = spyOn(Catalog.prototype, "tables")
     .mockResolvedValueOnce([])
     .mockImplementationOnce(async function (this: Catalog) {
       tables.mockRestore();
-      await trial.run(rewrite);
+      await act();
       return await this.tables();
     });
-  await reading.run({ snapshotOnly: true }).catch(() => reading.run({ snapshotOnly: true }));
-  expect(story(reading)).toEqual(["r1"]);
+}
+
+test.each([
+  ["TRUNCATE items; INSERT INTO items VALUES (2, 0)", "c2"],
+  ["VACUUM FULL items", "r1"],
+])("%s between the view and its lock fails no snapshot", async (sql, told) => {
+  await using trial = await trialOf(subject, items);
+  onceInView(() => trial.run(sql));
+  await trial.reading.run({ batches: 1 });
+  expect(story(trial.reading)).toEqual([told]);
 });
+
+test("a snapshot without a stream waits for a table that is being loaded anew", async () => {
+  await using trial = await trialOf(subject, items, { "snapshot.mode": "initial_only" });
+  const loader = await server.connect(trial.database);
+  await loader.query("BEGIN; TRUNCATE items; INSERT INTO items VALUES (2, 0)");
+  const failure = failureOf(trial.reading.run());
+  const waits = () => trial.run("SELECT FROM pg_locks WHERE NOT granted");
+  await until(async () => (await waits()).length > 0, "the lock");
+  await loader.query("COMMIT").finally(() => loader.end());
+  expect([await failure, story(trial.reading)]).toEqual(["no failure", ["r2"]]);
+});
+
+test("a role that may not read pg_settings gets changes", async () => {
+  const setup = `${items}; CREATE ROLE narrow LOGIN REPLICATION; GRANT SELECT ON items TO narrow;
+    CREATE PUBLICATION dbz_publication FOR TABLE items; REVOKE ALL ON pg_settings FROM PUBLIC`;
+  await using trial = await trialOf(subject, setup, { "database.user": "narrow" });
+  const reading = await trial.reading.start();
+  await trial.run("DELETE FROM items");
+  await reading.until(() => story(reading).includes("d1"));
+});
+
+test.each([
+  ["is rewritten", items, rewrite],
+  ["has a partition rewritten", parted, rewrite],
+  ["is rewritten to the same type", items, "ALTER TABLE items ALTER version TYPE int USING 7"],
+  ["gets a serial column", items, "ALTER TABLE items ADD n serial"],
+])(
+  "a table that %s between the view and its lock is not taken for empty",
+  async (_, setup, sql) => {
+    await using trial = await trialOf(subject, setup, {
+      "publish.via.partition.root": "true",
+      "table.include.list": "public.items",
+    });
+    const { reading } = trial;
+    onceInView(() => trial.run(sql));
+    await reading.run({ snapshotOnly: true }).catch(() => reading.run({ snapshotOnly: true }));
+    expect(story(reading)).toEqual(["r1"]);
+  },
+);
 
 test("a server may be silent for as long as its wal_sender_timeout", async () => {
   await using trial = await trialOf(subject, items, { "snapshot.mode": "no_data" });

@@ -28,6 +28,9 @@ interface Joined {
 }
 
 const slotWatchMs = 60_000;
+/** Of the table `c`: what an ALTER TABLE changes when it rewrites the rows. */
+const shape = `(c.oid, c.relam, c.relpersistence,
+  ARRAY(SELECT a.xmin FROM pg_attribute a WHERE a.attrelid = c.oid ORDER BY a.attnum))::text AS shape`;
 
 export class PostgresDatabase implements Database {
   readonly #context: PostgresContext;
@@ -62,12 +65,9 @@ export class PostgresDatabase implements Database {
   async view(): Promise<View> {
     const { config, world } = this.#context;
     const connection = await this.#open("queries");
-    const lsn = await this.#beginView(connection);
     const catalog = new Catalog(config, connection);
-    const viaRoot = config["publish.via.partition.root"];
-    const entries = (await catalog.tables()).filter((entry) =>
-      this.#joined === null ? isSent(entry, { viaRoot }) : entry.published !== null,
-    );
+    const lsn = await this.#beginView(connection, catalog);
+    const entries = await this.#tablesOf(catalog);
     if (entries.length > 0) await this.#lock(connection, entries);
     const [{ xid }] = await connection.query(
       "SELECT txid_snapshot_xmax(txid_current_snapshot()) AS xid",
@@ -158,9 +158,14 @@ export class PostgresDatabase implements Database {
   }
 
   /** Opens a transaction that sees exactly the commits before an LSN, which it returns. */
-  async #beginView(connection: Connection): Promise<number> {
+  async #beginView(connection: Connection, catalog: Catalog): Promise<number> {
     const begin = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY";
-    if (this.#joined === null) return await connection.begin(begin).then(() => 0);
+    if (this.#joined === null) {
+      // Locks before the view. A slot could not be made under them: it would wait for a writer that waits for them.
+      const lock = lockOf(await this.#tablesOf(catalog));
+      await connection.begin(`${begin}; SET LOCAL statement_timeout = 0; ${lock}`);
+      return 0;
+    }
     // Only the making of a slot ties a snapshot to a point of the log. This one ends with its connection.
     const replication = await this.#open("replication");
     const name = `rivulet_${Buffer.from(this.#context.world.randomBytes(8)).toString("hex")}`;
@@ -172,16 +177,30 @@ export class PostgresDatabase implements Database {
     return lsnOf(made.consistent_point);
   }
 
+  async #tablesOf(catalog: Catalog): Promise<CatalogTable[]> {
+    const viaRoot = this.#context.config["publish.via.partition.root"];
+    return (await catalog.tables()).filter((entry) =>
+      this.#joined === null ? isSent(entry, { viaRoot }) : entry.published !== null,
+    );
+  }
+
   /** A table that is truncated or rewritten behind the view's point looks empty in it. */
   async #lock(connection: Connection, tables: readonly CatalogTable[]): Promise<void> {
-    await connection.query(`LOCK TABLE ${tables.map(quoteTable).join(", ")} IN ACCESS SHARE MODE`);
+    await connection.query(lockOf(tables));
     const isRead = nameFilter(this.#context.config["snapshot.include.collection.list"]);
     const oids = tables.filter((one) => isRead(`${one.schema}.${one.name}`)).map(({ oid }) => oid);
     // The column is as of the view, the function as of now.
-    const [late] = await connection.query(`
-      SELECT c.oid::regclass AS name FROM unnest('{${oids.join()}}'::oid[]) root
+    const moved = await connection.query(`
+      SELECT c.oid, c.oid::regclass AS name, ${shape} FROM unnest('{${oids.join()}}'::oid[]) root
       LEFT JOIN pg_partition_tree(root) part ON true JOIN pg_class c ON c.oid = coalesce(part.relid::oid, root)
       WHERE c.relfilenode <> pg_relation_filenode(c.oid)`);
+    if (moved.length === 0) return;
+    // VACUUM FULL hides no rows, and those behind a TRUNCATE come by the stream. Either may recur at each try.
+    const present = await this.#joined?.connection.query(
+      `SELECT ${shape} FROM pg_class c WHERE c.oid IN (${moved.map(({ oid }) => oid).join()})`,
+    );
+    const shapes = new Set(present?.map((one) => one.shape));
+    const late = moved.find((one) => !shapes.has(one.shape));
     if (late !== undefined)
       throw new Error(
         `${late.name} was rewritten or truncated as the snapshot began: the task begins again. If this repeats, leave it out by snapshot.include.collection.list`,
@@ -195,7 +214,7 @@ export class PostgresDatabase implements Database {
     await this.#checkTimeline(connection, offset);
     await slot.check(offset);
     const [{ setting }] = await connection.query(
-      "SELECT setting FROM pg_settings WHERE name = 'wal_sender_timeout'",
+      "SELECT 1000 * extract(epoch FROM current_setting('wal_sender_timeout')::interval) AS setting",
     );
     const start = { lsn: offset.lsn, version, senderTimeoutMs: Number(setting) };
     return new Replication(this.#context, connection, start);
@@ -214,6 +233,9 @@ export class PostgresDatabase implements Database {
     return connection;
   }
 }
+
+const lockOf = (tables: readonly CatalogTable[]): string =>
+  tables.length === 0 ? "" : `LOCK TABLE ${tables.map(quoteTable).join(", ")} IN ACCESS SHARE MODE`;
 
 const offsetAt = (lsn: number): Offset => ({
   systemId: null,
