@@ -213,6 +213,9 @@ test("a write that no majority has yet when the snapshot begins is not missed", 
   await things("lag").insertMany(documents([1]));
   await holdMajority("alwaysOn");
   await things("lag").insertMany(documents([2]), { writeConcern: { w: 1 } });
+  // No stream follows a preview, so it does not wait.
+  const impatient = { ...mongodbConfig(server, "lag"), "mongodb.socket.timeout.ms": "5000" };
+  await new Reading(mongodb, impatient).run({ preview: true });
   await using reading = new Reading(mongodb, mongodbConfig(server, "lag"));
   const started = reading.start();
   await until(async () => reading.offset !== null || (await isWaiting()), "the snapshot");

@@ -72,7 +72,8 @@ export class MongodbDatabase implements Database {
     const { config } = this.#context;
     const { client } = await this.#connect();
     const tables: SnapshotTable[] = [];
-    const session = client.startSession({ causalConsistency: true });
+    const hasStream = "resumeToken" in this.#position;
+    const session = client.startSession({ causalConsistency: hasStream });
     try {
       // A stream begins behind the primary's last write, which a majority may lack yet. This session's reads wait for it.
       await client.db("admin").command({ ping: 1 }, { session });
