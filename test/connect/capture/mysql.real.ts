@@ -48,6 +48,7 @@ for (const [name, find, start] of kinds) {
     keyTests(subjectOf(server));
     if (name !== "MySQL without GTIDs") gtidTest(subjectOf(server));
     if (name === "MariaDB") versioningTests(subjectOf(server));
+    else partialJsonTest(subjectOf(server));
   });
 }
 
@@ -112,6 +113,19 @@ function oddEventTests(subject: Subject, name: string): void {
   test.if(name !== "MariaDB")("a session's compressed transaction is a gap", async () => {
     const sql = "SET binlog_transaction_compression = ON; DELETE FROM items";
     expect(await failureOf(past(sql))).toContain("To read the tables anew");
+  });
+}
+
+function partialJsonTest(subject: Subject): void {
+  test("partial JSON is a gap in a captured table alone", async () => {
+    const setup = `CREATE TABLE items (id int, j json); INSERT INTO items VALUES (1, json_array(1, repeat('x', 99)));
+      CREATE TABLE other LIKE items; INSERT INTO other SELECT * FROM items`;
+    await using trial = await trialOf(subject, setup, { "table.exclude.list": ".*other" });
+    await trial.reading.run({ snapshotOnly: true });
+    await trial.run(`SET binlog_row_value_options = PARTIAL_JSON; UPDATE other SET j = json_set(j, '$[0]', 2);
+      INSERT INTO items VALUES (2, NULL); UPDATE items SET j = json_set(j, '$[0]', 2)`);
+    expect(await failureOf(trial.reading.run())).toContain("To read the tables anew");
+    expect(story(trial.reading)).toEqual(["r1", "c2"]);
   });
 }
 

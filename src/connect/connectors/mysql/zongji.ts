@@ -3,6 +3,7 @@
 // MariaDB lists one for a geometry too, so each column behind it would get its neighbour's: texts came as bytes, and bytes as
 // spoiled texts. The end of that list is gone once an event is made, so the library's own class must be changed.
 
+import type { Buffer } from "node:buffer";
 import { importBinlogEvents } from "../../../program-files.ts";
 import { driver } from "../../plugin.ts";
 
@@ -15,6 +16,7 @@ interface TableMap {
 }
 
 const [blobType, geometryType] = [252, 255];
+const [updateType, partialUpdateType] = [31, 39];
 
 /** The library takes MariaDB's own collations for UTF-8. These are of ucs2, utf16 and utf32. */
 const wideCollations = [
@@ -62,7 +64,7 @@ function knownCollation(id: number): number {
 }
 
 interface Dump {
-  binlogData: (packet: { buffer: Uint8Array; offset: number }, connection: unknown) => unknown;
+  binlogData: (packet: { buffer: Buffer; offset: number }, connection: unknown) => unknown;
 }
 
 /** Tells each event's type code before it is read. The library is silent on other tables' events, and keeps no unknown one's code. */
@@ -75,8 +77,16 @@ export function watchTypes(
     const { prototype } = (reader as unknown as { BinlogClass: { prototype: Dump } }).BinlogClass;
     const read = prototype.binlogData;
     prototype.binlogData = function (packet, connection) {
-      // Behind the packet's status and the event's time.
-      tell(packet.buffer[packet.offset + 5]);
+      const { buffer, offset } = packet;
+      // Behind the packet's status and the event's time; behind its whole header.
+      const [typeAt, tableAt] = [offset + 5, offset + 20];
+      // The library fails at partial JSON of any table, but passes over a plain update of one that is not captured.
+      if (
+        buffer[typeAt] === partialUpdateType &&
+        !(buffer.readUIntLE(tableAt, 6) in reader.tableMap)
+      )
+        buffer[typeAt] = updateType;
+      tell(buffer[typeAt]);
       return read.call(this, packet, connection);
     };
   });
