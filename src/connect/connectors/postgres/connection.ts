@@ -77,9 +77,11 @@ export class Connection {
       const connection = new Connection(context, pg, client);
       try {
         await client.connect();
-        await connection.run(session);
         connection.#hasSettings = kind === "replication";
-        if (connection.#hasSettings) await connection.run(settings("SESSION"));
+        // For replication, old minor releases such as 12.3 take one statement at a time.
+        const steps =
+          kind === "queries" ? [session] : `${session};${settings("SESSION")}`.split(";");
+        for (const sql of steps) await connection.run(sql.trim());
         return connection;
       } catch (error) {
         connection.close();
