@@ -412,7 +412,8 @@ test("a snapshot without a stream waits for a table that is being loaded anew", 
   const failure = failureOf(trial.reading.run());
   const waits = () => trial.run("SELECT FROM pg_locks WHERE NOT granted");
   await until(async () => (await waits()).length > 0, "the lock");
-  await loader.query("COMMIT").finally(() => loader.end());
+  await loader.query("COMMIT");
+  await loader.end();
   expect([await failure, story(trial.reading)]).toEqual(["no failure", ["r2"]]);
 });
 
