@@ -54,8 +54,8 @@ export class Partitions {
   /** The partition; an empty one is created when the journal has none.
    *  Called once until remove(). Rejects with storage_damaged when acknowledged entries are gone. */
   async open(logId: string, wanted: OpenOptions): Promise<Partition> {
-    const { initialMembers, records, isCopy = false, termBase = 0, place } = wanted;
-    const options = { ...this.#options, logId, records, isCopy, termBase, place, tier: this.tier };
+    const { initialMembers, ...own } = wanted;
+    const options = { ...this.#options, ...own, logId, tier: this.tier };
     const known = options.host.stored(logId) !== null;
     const partition = known
       ? await openPartition(options)
