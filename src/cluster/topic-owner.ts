@@ -64,6 +64,8 @@ export function endOfLostEpoch(
   { partition, leaderEpoch }: { readonly partition: number; readonly leaderEpoch: number },
 ): number | null {
   if (!owner?.restoredEnds || leaderEpoch <= 0 || leaderEpoch > owner.termBase!) return null;
+  // The restore was takeover 1. A mirror that has owned it since gave low leader epochs to new records.
+  if (owner.epoch > 1) return null;
   return owner.restoredEnds[partition] ?? 0;
 }
 

@@ -2,6 +2,7 @@
 
 import { expect, test } from "bun:test";
 import { termBaseAt } from "../../src/backup/restored-topics.ts";
+import { endOfLostEpoch } from "../../src/cluster/topic-owner.ts";
 import { WireClient } from "../kafka/wire-client.ts";
 import { newFolder, startSite } from "./site.ts";
 
@@ -23,6 +24,10 @@ test("a restored log is led above the lost epochs, which end where its new recor
   expect(await client.ask({ name: "OffsetForLeaderEpoch", version: 3, body })).toMatchObject({
     topics: [{ partitions: [1, 1, 3, 3].map((endOffset) => ({ endOffset })) }],
   });
+
+  const topic = b.broker.controller.state.topic("in")!;
+  const switched = { ...topic, owner: { ...topic.owner!, epoch: topic.owner!.epoch + 1 } };
+  expect(endOfLostEpoch(switched, partitions[0]), "it may be a mirror's epoch").toBeNull();
 
   await b.create("other");
   expect((await b.write("other", ["k=v"])).leaderEpoch).toBe(1);
