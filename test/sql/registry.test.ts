@@ -40,3 +40,20 @@ test.each([
     code,
   });
 });
+
+test("ALTER does not tie a stream to a version that it cannot write by", async () => {
+  const sandbox = new Sandbox();
+  const add = (message: string) =>
+    register(sandbox.registry, {
+      subject: "t-value",
+      body: { schemaType: "PROTOBUF", schema: `syntax = "proto3"; message ${message}` },
+    });
+  await add("A { int32 a = 1; }");
+  await sandbox.run(`CREATE STREAM s
+    WITH (kafka_topic='t', partitions=1, value_format='PROTOBUF', value_schema_full_name='A')`);
+  await add("B { int32 a = 1; }");
+  const alter = "ALTER STREAM s ADD COLUMN b INT";
+  expect(await sandbox.run(alter).catch(String)).toContain("has no message A");
+  await add("A { int32 a = 1; int32 b = 2; }");
+  await sandbox.run(`${alter}; INSERT INTO s VALUES (1, 2)`);
+});

@@ -130,6 +130,8 @@ export async function withGrownSchema(source: Stored, context: Planning): Promis
   const { name, valueFormat: format } = source.topic;
   const latest = await latestSchema(name, "VALUE", context);
   if (latest === undefined || latest.source.type !== format.schema?.source.type) return source;
+  // Throws for one that gives no columns: once stored, it would fail every INSERT and ALTER.
+  inferColumns(latest.source, { ...format, isKey: false });
   const valueFormat = { ...format, schema: { id: latest.id!, source: latest.source } };
   return { ...source, topic: { ...source.topic, valueFormat } };
 }
