@@ -12,3 +12,16 @@ test("a record's own headers do not make its dead letter one that a sink retries
   expect(revived({ headers: letterHeaders(facts, []) } as never, "sink")).toBeNull();
   expect(revived({ headers: letterHeaders([], facts) } as never, "sink")).not.toBeNull();
 });
+
+const factsOf = (topic: string, connector: string) =>
+  [
+    ["__connect.errors.topic", topic],
+    ["__connect.errors.connector.name", connector],
+  ] as const;
+
+test("a sink that reads another's dead letters retries them with that one's headers", () => {
+  const headers = [["trace", "7"] as const, ...factsOf("orders", "first")];
+  const letter = { headers: letterHeaders(headers, factsOf("dead", "second")) } as never;
+  expect(revived(letter, "second")).toMatchObject({ first: { topic: "dead" }, headers });
+  expect(revived(letter, "first")).toBeNull();
+});

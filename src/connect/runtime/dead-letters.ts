@@ -76,5 +76,8 @@ export function revived(letter: Letter, connector: string): Letter | null {
   const topic = told("topic");
   if (told("connector.name") !== connector || typeof topic !== "string") return null;
   const first = { topic, partition: Number(told("partition")), offset: Number(told("offset")) };
-  return { ...letter, first, headers: letter.headers.filter(([key]) => !key.startsWith(prefix)) };
+  // Its facts begin with the topic. Those before are the record's own: it may be another sink's dead letter.
+  const factsAt = letter.headers.findLastIndex(([key]) => key === `${prefix}topic`);
+  const headers = letter.headers.filter(([key], at) => at < factsAt || !key.startsWith(prefix));
+  return { ...letter, first, headers };
 }
