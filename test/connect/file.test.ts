@@ -25,6 +25,7 @@ test("a file that is rotated is read to its end first", async () => {
 test.each([
   ["has grown", "a\nb\nc\n", {}, ["c"]],
   ["was cut and has grown beyond the position", "first\nnext\n", {}, ["first", "next"]],
+  ["was cut under a writer that keeps its place", "\0\0\0\0c\n", {}, ["c"]],
   ["has its position set by hand", "a\nb\n", { position: 2 }, ["b"]],
 ])("the source goes on rightly in a file that %s", async (_, text, edit, lines) => {
   using folder = scratchFolder();
@@ -35,6 +36,20 @@ test.each([
   const offsets = new Map([[key, { ...offset, ...edit }]]);
   const { records } = await readSource(fileSource, settings, { count: 1, offsets });
   expect(records.map(({ value }) => value)).toEqual(lines);
+});
+
+test("a file that is empty when the task starts is read from its start", async () => {
+  using folder = scratchFolder();
+  const file = join(folder.path, "log");
+  writeFileSync(file, "");
+  const context = contextOf(fileSource, { file, topic: "t" }, new AbortController().signal);
+  const setTimer = (_: number, fire: () => void) => {
+    writeFileSync(file, "first\n");
+    return context.world.setTimer(0, fire);
+  };
+  const own = { world: { ...context.world, setTimer }, offset: () => ({ position: 2 }) };
+  for await (const { records } of fileSource.read({ ...context, ...own, preview: false }))
+    return expect(records).toMatchObject([{ value: "first" }]);
 });
 
 test("the sink does not join a line to one that was cut off", async () => {

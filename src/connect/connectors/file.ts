@@ -16,6 +16,7 @@ const lineBytesMax = 1024 * 1024;
 const markBytes = 1024;
 const lookMs = 250;
 const valueSchema = { type: "string" } as const;
+const unread: Reached = { position: 0, inode: null, mark: null };
 
 export const fileSource = defineSource({
   name: "file-source",
@@ -29,20 +30,22 @@ export const fileSource = defineSource({
   async *read(context) {
     const { file: filename, topic, "batch.size": linesMax } = context.config;
     const partition = { filename };
-    let reached: Reached = { position: 0, inode: null, mark: null, ...context.offset(partition) };
+    let reached: Reached = { ...unread, ...context.offset(partition) };
     const look = async () => {
       const named = await stat(context.file(filename)).catch(() => null);
       context.warn("file", named === null ? `Waiting for the file ${filename}` : null);
       return named;
     };
     for (; !context.signal.aborted; await pause(context, lookMs)) {
-      if (!(await look())?.size) continue;
+      const size = (await look())?.size;
+      if (size === 0) reached = unread;
+      if (!size) continue;
       // It stays open, so that its last lines are read when it has been renamed.
       await using handle = await open(context.file(filename));
       while (!context.signal.aborted) {
         const [named, own] = [await look(), await handle.stat()];
         const found = await linesBehind(reached, { handle, own, linesMax });
-        reached = found?.reached ?? { position: 0, inode: null, mark: null };
+        reached = found?.reached ?? unread;
         // While its successor is empty, the writer may not have moved yet.
         const isLeft = named === null ? own.nlink === 0 : named.ino !== own.ino && named.size > 0;
         if (found === null)
@@ -76,7 +79,9 @@ async function linesBehind(
   const { bytesRead } = await handle.read(buffer, 0, buffer.length, start);
   const markAt = (end: number) =>
     `${end}:${crc32(buffer.subarray(0, end - start).subarray(-markBytes))}`;
-  if (mark?.startsWith(`${position}:`) && mark !== markAt(position)) return null;
+  // A writer that does not append (`> log`) keeps its place in a file that is cut, and leaves zeros before it.
+  const isHole = buffer.subarray(0, position - start).every((byte) => byte === 0);
+  if (!isHole && mark?.startsWith(`${position}:`) && mark !== markAt(position)) return null;
   const read = buffer.subarray(position - start, bytesRead);
   const { lines, bytes } = linesIn(read, linesMax);
   if (bytes === 0 && read.length === lineBytesMax)
