@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { httpSink } from "../../../src/connect/connectors/http/sink.ts";
 import { httpSource } from "../../../src/connect/connectors/http/source.ts";
-import { readSource, writeSink } from "../../../src/connect/harness.ts";
+import { contextOf, readSource, writeSink } from "../../../src/connect/harness.ts";
 import { startBroker } from "../../../src/testing/index.ts";
 import { connectAt, eventually } from "../rest.ts";
 import { watchSource } from "../watch-source.ts";
@@ -235,6 +235,30 @@ test("the token of an empty page is committed, for it may stand for now", async 
   };
   const { offsets } = await readSource(httpSource, settings, { count: 0 });
   expect([...offsets.values()]).toMatchObject([{ offset: "now", seen: 0 }]);
+});
+
+test("ever new tokens of empty pages are committed once a minute, the last one too", async () => {
+  let asked = 0;
+  await using server = serve(() =>
+    Response.json({ data: ++asked < 12 ? [] : [1], next: Math.min(asked, 5) }),
+  );
+  const settings = {
+    url: `${server.url}/?at=\${offset}`,
+    topic: "t",
+    "http.offset.mode": cursor,
+    "http.response.data.json.pointer": "/data",
+    "http.next.page.json.pointer": "/next",
+    "request.interval.ms": "10",
+  };
+  const context = contextOf(httpSource, settings, new AbortController().signal);
+  const world = { ...context.world, monotonic: () => asked * 20_000 };
+  const batches = httpSource.read({ ...context, world, offset: () => null, preview: false });
+  const tokens: unknown[] = [];
+  for await (const { records, offset } of batches) {
+    if (records.length > 0) break;
+    tokens.push(offset?.["offset"]);
+  }
+  expect(tokens).toEqual(["1", "4", "5"]);
 });
 
 test.each([

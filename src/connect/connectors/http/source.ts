@@ -69,6 +69,8 @@ const pointerOfMode = {
 
 /** Behind an empty page with a new token: there may be more, or the API gives a new token each time. */
 const emptyPageWaitMs = 250;
+/** Such tokens are committed no more often: a task that starts reads all offsets that are not compacted yet. */
+const emptyCommitMs = 60_000;
 
 export const httpSource = defineSource({
   name: "http-source",
@@ -106,6 +108,7 @@ async function* read(context: SourceContext<Settings>): AsyncGenerator<SourceBat
     const { offset = initial, seen = 0 } = stored ?? {};
     return { offset: String(offset), seen: Number(seen) };
   });
+  const committed = places.map(({ offset }) => ({ offset, atMs: -Infinity }));
   const warners = names.map(
     (entity) => (name: string, message: string | null) =>
       context.warn(`${name} ${entity}`, message && (entity && `${entity}: `) + message),
@@ -126,8 +129,12 @@ async function* read(context: SourceContext<Settings>): AsyncGenerator<SourceBat
         places[index] = next;
         const topic = filled(config["topic.name.pattern"], { entityName });
         const position = { partition: { entityName }, offset: { ...next, by } };
+        const [last, atMs] = [committed[index], context.world.monotonic()];
+        const isDue = next.offset !== last.offset && atMs >= last.atMs + emptyCommitMs;
+        if (items.length === 0 && !isDue) continue;
+        committed[index] = { offset: next.offset, atMs };
         // The first request may mean "from now on", and an old token may expire.
-        if (items.length === 0 && isMoved) yield { records: [], ...position };
+        if (items.length === 0) yield { records: [], ...position };
         yield* inBatches(
           items.map((value) => ({ topic, value })),
           position,
