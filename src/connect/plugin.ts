@@ -85,7 +85,8 @@ export interface SinkWriter {
   write(records: readonly SinkRecord[]): Promise<void>;
   /** For sinks that buffer: called about once a second, also when nothing comes, and with `closing` at the end. Resolves
    *  with the first record of each partition that is still not stored; none: all are. `reached`: the next offsets, also
-   *  behind records that were filtered out or became dead letters; a sink that gives `start` stores them. */
+   *  behind records that were filtered out or became dead letters; a sink that gives `start` may store those of its
+   *  `partitions`, once all records before them are stored. */
   flush?(how: {
     readonly closing: boolean;
     readonly reached?: readonly Origin[];

@@ -12,6 +12,6 @@ export function checkBasis(
   const by = offset?.["by"] ?? null;
   if (by === null || fitting.includes(String(by))) return;
   throw new Error(
-    `Cannot go on in ${where} by ${fitting[0]}: its offset was taken by ${by}. Put the settings back, or stop the connector and delete its offsets, or set one that fits, without "by"`,
+    `Cannot go on in ${where} by ${fitting[0]}: its offset was taken by ${by}. Put the settings back, or stop the connector and set offsets that fit, without "by": after a mere renaming, the same ones. If you delete them, it begins as a new connector does, which repeats or skips records`,
   );
 }
