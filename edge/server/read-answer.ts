@@ -28,6 +28,8 @@ import { tellHistoryAge } from "./whole-topic.ts";
 
 /** Text of a page. */
 const pageBytes = 131_072;
+/** An object ends rather than wait longer for its quota: a client that gives up would begin at the same place again. */
+const debtMsMax = 10_000;
 
 export interface ReadRequest {
   readonly view: TopicView;
@@ -78,6 +80,8 @@ export class ReadAnswer {
   #bytes = 0;
   #scannedBytes = 0;
   #lastScannedBytes = 0;
+  /** Sum of the waits that the quota asked for behind each page. */
+  #debtMs = 0;
   #begun = false;
   /** The page under way has all the room that is left to the request. */
   #isLastRoom = false;
@@ -173,7 +177,8 @@ export class ReadAnswer {
       this.#lastScannedBytes = page.scannedBytes;
       metrics.recordsRead += page.records.length;
       const isWhole = this.#request.filter === null && typeof this.#request.as === "string";
-      this.#call.charge("consumer_byte_rate", isWhole ? page.bytes : page.passedBytes);
+      const paidBytes = isWhole ? page.bytes : page.passedBytes;
+      this.#debtMs += this.#call.charge("consumer_byte_rate", paidBytes);
       const over = this.#isOver(page, waitMs === 0 || this.wait.signal.aborted);
       if (over || page.records.length > 0) {
         if (page.historyAgeMs !== undefined) tellHistoryAge(this.#call, page.historyAgeMs);
@@ -241,6 +246,7 @@ export class ReadAnswer {
     if (this.#count >= maxRecords || this.#bytes >= maxBytes) return true;
     if (full && this.#isLastRoom) return true;
     if (form === "object" && this.#scannedBytes >= limits.scannedBytesMax) return true;
+    if (form === "object" && scannedBytes > 0 && this.#debtMs > debtMsMax) return true;
     if (historyAgeMs === undefined && this.#endsBy !== "leaders")
       [this.#ends, this.#endsBy] = [null, "leaders"];
     const ends = (this.#ends ??= new Map(parts.map((part) => [part.partition, part.end])));

@@ -49,3 +49,18 @@ test("a poll with fields pays for the records that it brings", async () => {
   await node.ask("POST /v1/groups/g/poll", poll);
   expectPaidFor(10);
 });
+
+test.each(["key=none", "maxRecords=1000"])(
+  "a page with %s ends before its quota holds it for longer than a client waits",
+  async (query) => {
+    // In debt only at the moment of each charge, so that nothing sleeps here.
+    charge.mockImplementation((_caller, _rate, bytes) => (bytes > 0 ? 6_000 : 0));
+    for (let i = 0; i < 3; i++) await node.ask("POST /v1/topics/long/records", { records });
+    const answer = await node.send(`GET /v1/topics/long/records?${query}`);
+    const page = (await answer.json()) as { partitions: { nextOffset: number }[] };
+    expect(page.partitions[0].nextOffset).toBeGreaterThan(0);
+    expect(
+      charge.mock.calls.filter(([, rate, bytes]) => rate === "consumer_byte_rate" && bytes > 0),
+    ).toHaveLength(2);
+  },
+);
