@@ -17,6 +17,7 @@ import {
   isObject,
   segment,
   Unreachable,
+  urlsOf,
   type Answer,
 } from "./client.ts";
 import type { Invocation } from "./commands.ts";
@@ -44,7 +45,9 @@ interface Batch {
 }
 
 interface Sender {
-  readonly client: Client;
+  client: Client;
+  /** In the order in which the client tries them. */
+  urls: readonly string[];
   readonly path: string;
   readonly call: Invocation;
   /** Ctrl-C: what is under way is tried once more, and not waited for. */
@@ -66,6 +69,7 @@ export async function produce(call: Invocation): Promise<number> {
   const interrupt = listenForInterrupt(systemWorld);
   const sender: Sender = {
     client: new Client(options),
+    urls: urlsOf(options.url),
     path: `/v1/topics/${segment(positionals[0])}/records`,
     call,
     interrupted: interrupt.signal,
@@ -227,7 +231,7 @@ interface Outcome {
 }
 
 async function sendUntilAnswered(sender: Sender, batch: Batch): Promise<Outcome> {
-  const { client, path, call } = sender;
+  const { path, call } = sender;
   const ask = {
     method: "POST",
     headers: { "idempotency-key": Buffer.from(systemWorld.randomBytes(16)).toString("hex") },
@@ -236,8 +240,8 @@ async function sendUntilAnswered(sender: Sender, batch: Batch): Promise<Outcome>
   } as const;
   const receipts = new Map<number, unknown>();
   let isUnknown = false;
-  for (let attempts = 0; ; attempts++) {
-    const answer = await client.ask(path, ask).catch((fault: unknown) => {
+  for (let failures = 0; ;) {
+    const answer = await sender.client.ask(path, ask).catch((fault: unknown) => {
       if (fault instanceof Unreachable) return fault;
       throw fault;
     });
@@ -249,12 +253,23 @@ async function sendUntilAnswered(sender: Sender, batch: Batch): Promise<Outcome>
     const errors = errorsOf(answer);
     isUnknown ||= errors.some(({ sideEffects }) => sideEffects === "unknown");
     const again = receipts.size < batch.lines.length && errors.some(({ retryable }) => retryable);
-    if (!again || attempts >= retryAfterMs.length) return { answer, receipts, isUnknown };
-    if (attempts === 0) call.terminal.say("The node does not take records now; trying again");
-    await pauseUnlessInterrupted(sender, retryAfterMs[attempts]);
+    if (!again || failures >= retryAfterMs.length) return { answer, receipts, isUnknown };
+    const debt = errors.find(({ code }) => code === "throttling_quota_exceeded");
+    // A quota is no failure, and one batch may use it up for minutes.
+    if (debt) call.terminal.say(`Waiting: ${debt.message}`);
+    else if (failures === 0) call.terminal.say("The node does not take records now; trying again");
+    if (!debt && !(answer instanceof Unreachable)) turnToNextNode(sender);
+    await pauseUnlessInterrupted(sender, debt?.retryAfterMs ?? retryAfterMs[failures++]);
     // The attempt that follows is the last one.
-    if (sender.interrupted.aborted) attempts = retryAfterMs.length - 1;
+    if (sender.interrupted.aborted) failures = retryAfterMs.length;
   }
+}
+
+/** By itself the client leaves only a node that does not answer. One that has lost its peers does, and so does its proxy. */
+function turnToNextNode(sender: Sender): void {
+  const [first, ...others] = sender.urls;
+  sender.urls = [...others, first];
+  sender.client = new Client({ ...sender.call.options, url: sender.urls.join() });
 }
 
 async function pauseUnlessInterrupted({ call, interrupted }: Sender, ms: number): Promise<void> {
@@ -267,9 +282,7 @@ async function pauseUnlessInterrupted({ call, interrupted }: Sender, ms: number)
 }
 
 /** As the client judges them: a proxy's 502 is a node that is away. */
-function errorsOf(
-  answer: Answer | Unreachable,
-): readonly Pick<RivuletError, "retryable" | "sideEffects">[] {
+function errorsOf(answer: Answer | Unreachable): readonly Partial<RivuletError>[] {
   if (answer instanceof Unreachable) return [{ retryable: true, sideEffects: "unknown" }];
   return problemsOf(answer).map((json) => errorOfAnswer({ ...answer, json }));
 }

@@ -58,3 +58,20 @@ test("produce takes no 200 without receipts for a write", async () => {
   expect(err).toContain("is a Rivulet node there?");
   expect(code).toBe(1);
 });
+
+test("produce waits for a quota however often it is told to", async () => {
+  const debt = { ...error, status: 429, code: "throttling_quota_exceeded", retryAfterMs: 50_000 };
+  const refusals = Array.from({ length: 12 }, (): Scripted => [429, debt]);
+  expect((await produceTo(...refusals, written)).code).toBe(0);
+});
+
+test.each<[number, unknown]>([
+  [502, "Bad Gateway"],
+  [503, error],
+])("produce goes on at the next node when one keeps answering %d", async (status, json) => {
+  const at = { port: 0, hostname: "127.0.0.1" };
+  using ill = Bun.serve({ ...at, fetch: () => Response.json(json, { status }) });
+  using well = Bun.serve({ ...at, fetch: () => Response.json({ receipts: [receipt] }) });
+  const ran = await runLine(`produce t --url ${ill.url.host},${well.url.host}`, { input: "a\n" });
+  expect(ran.code).toBe(0);
+});
