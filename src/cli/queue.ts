@@ -7,6 +7,7 @@ import { Client, isObject, parseJson, segment } from "./client.ts";
 import type { Invocation, Run } from "./commands.ts";
 import { Failure } from "./failure.ts";
 import { plural, tableLines } from "./format.ts";
+import { lineGroups } from "./lines.ts";
 import { configChanges } from "./topics.ts";
 
 interface Settled {
@@ -58,13 +59,14 @@ export const groupConfigs: Run = async ({ options, positionals, terminal }) => {
 
 async function settle(call: Invocation, verb: string, how: object): Promise<number> {
   const { options, terminal } = call;
-  const leases = await leasesIn(call);
+  let count = 0;
   const failed: Settled["failed"][number][] = [];
-  for (const some of portions(leases, leasesMax)) {
+  for await (const some of leasesIn(call)) {
+    count += some.length;
     const body = { leases: some, ...how };
     failed.push(...(await post<Settled>(call, verb, body)).failed);
   }
-  const settled = leases.length - failed.length;
+  const settled = count - failed.length;
   if (options.json) await terminal.out(`${JSON.stringify({ settled, failed })}\n`);
   else {
     for (const one of failed) terminal.say(`${one.lease}: ${one.detail}`);
@@ -73,11 +75,13 @@ async function settle(call: Invocation, verb: string, how: object): Promise<numb
   return failed.length === 0 ? 0 : 1;
 }
 
-async function leasesIn({ terminal }: Invocation): Promise<readonly string[]> {
+/** Those of one request, as they come: by the end of a slow pipe the first leases would be over. */
+async function* leasesIn({ terminal }: Invocation): AsyncGenerator<readonly string[]> {
   if (terminal.typed) terminal.say("A lease a line; Ctrl-D ends");
-  const text = Buffer.concat(await Array.fromAsync(terminal.input())).toString();
-  const lines = text.split("\n").map((line) => line.trim());
-  return lines.filter((line) => line !== "").map(leaseIn);
+  for await (const group of lineGroups(terminal.input(), Infinity)) {
+    const lines = group.map((line) => Buffer.from(line).toString().trim());
+    yield* portions(lines.filter((line) => line !== "").map(leaseIn), leasesMax);
+  }
 }
 
 function leaseIn(line: string): string {

@@ -215,6 +215,20 @@ test("the commands settle what they have leased", async () => {
   expect(configs.out).toMatch(/share.delivery.count.limit +3 +group/);
 });
 
+test("queue ack settles each line as it comes, not at the end of a slow pipe", async () => {
+  const { group } = await queueOf("a", "b");
+  const { out } = await run(`queue lease ${group} ${group} --max 2`);
+  const lags: number[] = [];
+  async function* input() {
+    for (const line of out.trim().split("\n")) {
+      yield Buffer.from(`${line}\n`);
+      lags.push(await broker.lagOf(group));
+    }
+  }
+  const { err } = await runLine(`queue ack ${group} --url ${broker.url}`, { input: input() });
+  expect([lags, err]).toEqual([[1, 0], "Done for 2 leases"]);
+});
+
 test("a group's share.auto.offset.reset counts where the request does not say", async () => {
   const { take, group } = await queueOf("old");
   await ask(broker, `PATCH /v1/groups/${group}/configs`, { "share.auto.offset.reset": "latest" });
