@@ -82,6 +82,8 @@ export class HeldLeases {
   readonly #due = new Map<string, string[]>();
   #sending: Promise<void> | null = null;
   #cancelRenewal: (() => void) | null = null;
+  /** The shortest lease since none was held sets the pace of renewals: the group's config may change. */
+  #leaseMs = Infinity;
   /** When half of the leases' time is over; monotonic. */
   #overdueAt = 0;
 
@@ -101,7 +103,9 @@ export class HeldLeases {
 
   hold(records: readonly LeasedRecord[], leaseMs: number): void {
     for (const record of records) this.#held.set(record, null);
-    if (records.length === 0 || this.#cancelRenewal !== null) return;
+    if (records.length === 0 || leaseMs >= this.#leaseMs) return;
+    this.#cancelRenewal?.();
+    this.#leaseMs = leaseMs;
     this.#overdueAt = environment.monotonic() + leaseMs / 2;
     this.#renewLater(leaseMs);
   }
@@ -190,7 +194,7 @@ export class HeldLeases {
     const wasHeld = this.#held.delete(record);
     if (this.#held.size === 0) {
       this.#cancelRenewal?.();
-      this.#cancelRenewal = null;
+      this.#leaseMs = Infinity;
     }
     return wasHeld;
   }

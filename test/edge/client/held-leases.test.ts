@@ -44,8 +44,8 @@ async function inVirtualTime<T>(work: () => Promise<T>): Promise<T> {
   }
 }
 
-/** A second away, with so many records of one key; each is leased once, for 30 s. */
-function farNode(count: number): Client {
+/** A second away, with so many records of one key; each is leased once. */
+function farNode(count: number, leaseMsOf = (_offset: number) => 30_000): Client {
   const ends = new Map<string, number>();
   let next = 0;
   type Body = { leases: string[]; maxRecords: number; keyOrder?: true };
@@ -54,17 +54,19 @@ function farNode(count: number): Client {
     const now = defaultEnvironment.monotonic();
     if (path.endsWith("/lease")) {
       const length = Math.min(count - next, body.keyOrder ? 1 - ends.size : body.maxRecords);
+      const leaseMs = leaseMsOf(next);
       const records = Array.from({ length }, () => ({
         offset: next,
         lease: `l${next++}`,
         headers: [],
       }));
-      for (const record of records) ends.set(record.lease, now + 30_000);
-      return { records, leaseMs: 30_000 };
+      for (const record of records) ends.set(record.lease, now + leaseMs);
+      return { records, leaseMs };
     }
     const failed = body.leases.filter((one) => (ends.get(one) ?? 0) < now);
     for (const one of body.leases)
-      if (path.endsWith("/extend") && !failed.includes(one)) ends.set(one, now + 30_000);
+      if (path.endsWith("/extend") && !failed.includes(one))
+        ends.set(one, now + leaseMsOf(Number(one.slice(1))));
       else ends.delete(one);
     return { failed: failed.map((one) => ({ lease: one })) };
   }
@@ -119,4 +121,14 @@ test("a record that is rejected with an Error is settled", async () => {
     leaseOnce(farNode(1), queue, (record) => record.reject(new Error("bad"))),
   );
   expect(worked).toEqual({ acknowledged: 0, failed: 1, lost: 0 });
+});
+
+test("a worker that is never idle follows its group to shorter leases", async () => {
+  const node = farNode(6, (offset) => (offset < 2 ? 300_000 : 30_000));
+  const worked = await inVirtualTime(() =>
+    lease(node, { ...queue, concurrency: 2, idleMs: 0 }, ({ offset }) =>
+      pass(offset === 0 ? 20_000 : 60_000),
+    ),
+  );
+  expect(worked).toEqual({ acknowledged: 6, failed: 0, lost: 0 });
 });
