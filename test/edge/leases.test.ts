@@ -218,7 +218,7 @@ test("the commands settle what they have leased", async () => {
 test("queue ack settles each line as it comes, not at the end of a slow pipe", async () => {
   const { group } = await queueOf("a", "b");
   const { out } = await run(`queue lease ${group} ${group} --max 2`);
-  const lags: number[] = [];
+  const lags: (number | null)[] = [];
   async function* input() {
     for (const line of out.trim().split("\n")) {
       yield Buffer.from(`${line}\n`);
