@@ -142,6 +142,17 @@ export class Graph {
     return lines.sort().join("\n");
   }
 
+  /** A line for each of `repartitions`. With other lines, records on their way reach another step, or state lies at another shard. */
+  routes(): string[] {
+    const stateful = this.nodes.filter(({ operator }) => operator.layout !== undefined);
+    return this.nodes
+      .filter(({ operator }) => operator.kind === "repartition")
+      .map((node) => {
+        const fed = stateful.filter((one) => isFedBy(one, node)).map(({ name }) => name);
+        return `${node.name}: between shards, from ${originsOf(node)} to ${fed.sort().join(", ") || "outputs"}`;
+      });
+  }
+
   /** A line for each node: its name, what it does, and where its input comes from. */
   describe(): string {
     const nodes = this.nodes.filter(({ operator }) => operator.kind !== "repartition");
@@ -168,6 +179,13 @@ export class Graph {
 function originsOf({ name, operator }: Flow): string {
   if (operator.inputs.length === 0) return operator.detail ?? name;
   return operator.layout === undefined ? operator.inputs.map(originsOf).join(", ") : name;
+}
+
+/** With no state in between. */
+function isFedBy({ operator }: Flow, origin: Flow): boolean {
+  return operator.inputs.some(
+    (input) => input === origin || (input.operator.layout === undefined && isFedBy(input, origin)),
+  );
 }
 
 function shownName({ name, operator }: Flow): string {

@@ -7,8 +7,8 @@
 // for ten minutes; the copy stays.
 
 import type { Broker } from "../broker/broker.ts";
-import { Fault } from "../errors.ts";
-import { tags } from "../streams/runtime/changelog-format.ts";
+import { Fault, granted } from "../errors.ts";
+import { tags, trustMsOf } from "../streams/runtime/changelog-format.ts";
 import { Bell } from "../streams/runtime/waiting.ts";
 import { nextTurn, pause, type World } from "../world.ts";
 import type { Copy, LoggedRecord } from "./copy.ts";
@@ -22,8 +22,6 @@ export interface FollowerParts {
   readonly copy: Copy;
   readonly topic: string;
   readonly shards: number;
-  /** See trustMsOf(). */
-  readonly trustMs: number;
 }
 
 const sliceRecords = 1_000;
@@ -37,7 +35,8 @@ const damagedAgainMs = 30_000;
 
 export class Follower {
   readonly copy: Copy;
-  readonly trustMs: number;
+  /** See trustMsOf(). */
+  trustMs = 0;
   /** Rings after each slice. */
   readonly applied: Bell;
   readonly #parts: FollowerParts;
@@ -52,7 +51,6 @@ export class Follower {
   constructor(parts: FollowerParts) {
     this.#parts = parts;
     this.copy = parts.copy;
-    this.trustMs = parts.trustMs;
     this.applied = new Bell(parts.world);
     this.#readerLeft = new Bell(parts.world);
   }
@@ -138,6 +136,7 @@ export class Follower {
 
   async #readOn(): Promise<void> {
     const { broker, world, closing, topic, shards } = this.#parts;
+    this.#readTrust();
     if (!this.#isTrusted) await this.#alone(() => this.copy.begin({ shards, now: world.now() }));
     this.applied.ring();
     const pages = await readPages(broker, topic, {
@@ -145,10 +144,18 @@ export class Follower {
       waitMs: 20_000,
       signal: closing,
     });
-    if (this.isDeleted || !this.#isTrusted) return;
+    if (this.isDeleted) return;
+    this.#readTrust();
+    if (!this.#isTrusted) return;
     for (const page of pages) if (!(await this.#apply(page))) return;
     if (pages.every(({ nextOffset, endOffset }) => nextOffset >= endOffset))
       this.copy.endSeenAt = world.now();
+  }
+
+  /** A follower lives as long as its node, and the topic may be altered meanwhile. */
+  #readTrust(): void {
+    const { configs } = granted(this.#parts.broker.topics.describe(this.#parts.topic));
+    this.trustMs = trustMsOf(configs.find(({ name }) => name === "delete.retention.ms")?.value);
   }
 
   /** False: the copy is elsewhere now. */

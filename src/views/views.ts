@@ -10,9 +10,9 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import type { Broker } from "../broker/broker.ts";
 import type { Tail, TailEvent } from "./tail.ts";
-import { Fault, granted, isDamaged, stoppingFault } from "../errors.ts";
+import { Fault, isDamaged, stoppingFault } from "../errors.ts";
 import { openSqlite, type Connection } from "../journal/sqlite.ts";
-import { namesOf, trustMsOf } from "../streams/runtime/changelog-format.ts";
+import { namesOf } from "../streams/runtime/changelog-format.ts";
 import { appIn } from "../streams/runtime/view-row.ts";
 import { pause, type Timer, type World } from "../world.ts";
 import { Pulls, type PullsOptions } from "../sql/pull.ts";
@@ -209,13 +209,8 @@ export class Views {
     const closing = this.#closing.signal;
     if (closing.aborted) throw stoppingFault();
     if (!this.#followers.has(topicId)) {
-      const { configs } = granted(broker.topics.describe(topic));
-      const trustMs = trustMsOf(configs.find((one) => one.name === "delete.retention.ms")?.value);
       const copy = new Copy(this.#db, topicId);
-      this.#followers.set(
-        topicId,
-        new Follower({ broker, world, closing, copy, topic, shards, trustMs }),
-      );
+      this.#followers.set(topicId, new Follower({ broker, world, closing, copy, topic, shards }));
     }
     return { follower: this.#followers.get(topicId)!, ends };
   }

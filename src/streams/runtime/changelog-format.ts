@@ -30,9 +30,15 @@ export interface EpochEnd {
   readonly format: 1;
   /** Of the operators that made the state. */
   readonly fingerprint: string;
+  /** With several shards: see Graph.routes(). */
+  readonly routes?: readonly string[] | undefined;
   /** When it was committed, by the task's clock; ms since the Unix epoch. */
   readonly time: number;
   readonly inputs: Positions;
+  /** Of inputs that only earlier versions of the app had, which may come back. */
+  readonly former?: Positions | undefined;
+  /** Inputs that are not there yet: all that they will hold is new, whatever `from` says. */
+  readonly awaited?: readonly string[] | undefined;
   /** With several shards: what each has told of its time. */
   readonly heard?: Heard | undefined;
 }

@@ -6,6 +6,8 @@ import type { ViewDefinition } from "./view-row.ts";
 export interface Shape {
   /** See Graph.fingerprint(). */
   readonly fingerprint: string;
+  /** See Graph.routes(). Left out with one shard, and by older builds. */
+  readonly routes?: readonly string[] | undefined;
   readonly views: readonly ViewDefinition[];
 }
 
@@ -14,8 +16,11 @@ export function checkShape(
   app: string,
   { stored, wanted }: { stored: Shape; wanted: Shape },
 ): void {
-  const [before, now] = [stored, wanted].map(({ fingerprint }) =>
-    fingerprint.split("\n").filter(Boolean),
+  const [before, now] = [stored, wanted].map(({ fingerprint, routes = [] }) =>
+    fingerprint
+      .split("\n")
+      .filter(Boolean)
+      .concat(stored.routes === undefined ? [] : routes),
   );
   const differences = [
     ...before.filter((line) => !now.includes(line)).map((line) => `was  ${line}`),

@@ -27,7 +27,7 @@ export interface EpochsOptions
     Processing,
     Pick<InputsOptions, "client" | "world" | "signal" | "warn" | "shard" | "shards" | "readAgain"> {
   readonly store: Store;
-  readonly start: Pick<EpochEnd, "inputs" | "heard">;
+  readonly start: Pick<EpochEnd, "inputs" | "awaited" | "heard">;
   readonly repartitionTopic?: TopologyOptions["repartitionTopic"];
   /** Why the record is to fail though nothing throws; undefined: it is not. */
   readonly knownFailure?: (record: InputRecord) => unknown;
@@ -45,6 +45,8 @@ export interface Gathered {
 
 export const epochRecordsMax = 10_000;
 const epochBytesMax = 4 * 1024 * 1024;
+/** Processing holds the thread: a member that is silent for 6 s loses its shards, and a Worker is ended after 30 s. */
+const drainMsMax = 1_000;
 /** An epoch waits so long for input that is known to be on its way. */
 const gatherMsMax = 50;
 /** Of a result or a row of state: it must fit into a request, in base64. */
@@ -88,7 +90,10 @@ export class Epochs {
       topics,
       timedTopics,
       positions: start.inputs,
-      from: typeof from === "string" ? () => from : from,
+      from(topic) {
+        if (start.awaited?.includes(topic)) return "earliest";
+        return typeof from === "string" ? from : from(topic);
+      },
     });
     this.#isTimed = needsStreamTime && time !== "highest";
     const through = repartitionTopic === undefined ? [] : graph.repartitions.map(repartitionTopic);
@@ -142,7 +147,8 @@ export class Epochs {
   }
 
   #drain(before: Gathered, countMax: number): Gathered {
-    const now = this.#options.world.monotonic();
+    const { world } = this.#options;
+    const now = world.monotonic();
     let { count, last } = before;
     while (count < countMax && this.#bytes < epochBytesMax) {
       const partition = this.inputs.peek();
@@ -158,6 +164,7 @@ export class Epochs {
       partition.take(now);
       if (!this.#marks?.isBetweenShards(record)) this.#lastInputAt = null;
       [count, last] = [count + 1, record];
+      if (world.monotonic() - now >= drainMsMax) break;
     }
     return { count, last, stop: undefined };
   }

@@ -4,6 +4,7 @@ import type { RivuletError } from "../../../edge/client/client.ts";
 import type { InputRecord, OutputRecord } from "../../dataflow/ports.ts";
 import { Fault, messageOf } from "../../errors.ts";
 import { limits } from "../../limits.ts";
+import { absentInputs, positionsAfter } from "./absent-inputs.ts";
 import {
   jsonRecord,
   namesOf,
@@ -11,6 +12,7 @@ import {
   tags,
   type ChangelogRecord,
   type EpochEnd,
+  type Positions,
 } from "./changelog-format.ts";
 import { openChangelog, topicOrNew, type Changelog, type Commit } from "./changelog.ts";
 import { checkShape, type Shape } from "./compatibility.ts";
@@ -38,9 +40,10 @@ const loggedMax = 3;
 const commitMsMax = 8_000;
 const slowBytesPerMs = 100;
 
-export function shapeOf({ graph, layouts }: Task): Shape {
+export function shapeOf({ graph, layouts, shards }: Task): Shape {
   return {
     fingerprint: graph.fingerprint(),
+    routes: shards === 1 ? undefined : graph.routes(),
     views: graph.views.map((view) => definitionOf(view, layouts?.get(view.name))),
   };
 }
@@ -52,6 +55,7 @@ export class Ownership {
   readonly #counts = { restored: 0, epochs: 0, records: 0, late: 0, failed: 0 };
   #changelog!: Changelog;
   #epochs!: Epochs;
+  #start: Positions = {};
   #failedInEpoch = 0;
 
   constructor(task: Task, parts: Parts) {
@@ -128,14 +132,16 @@ export class Ownership {
   }
 
   async #begin(reading: AbortSignal): Promise<void> {
-    const { app, shard, shards, client, signal } = this.#task;
+    const { app, shard, shards, graph, client, signal } = this.#task;
     const { file, search } = this.#parts;
     const { views } = this.#shape;
+    const { end } = file;
+    this.#start = await positionsAfter(end, this.#task);
     this.#epochs = new Epochs({
       ...this.#task,
       signal: reading,
       store: file.store,
-      start: file.end ?? { inputs: {} },
+      start: { ...end, inputs: this.#start },
       repartitionTopic: shards === 1 ? undefined : namesOf(app).repartition,
       knownFailure: search.knownFailure,
       onFailure: (record, error) => this.#putAside(record, error),
@@ -143,11 +149,12 @@ export class Ownership {
     await this.#epochs.open();
     // At once: "latest" must not be asked again after a crash, and a view answers before its first row.
     const isNew = JSON.stringify(views) !== JSON.stringify(file.views);
-    const known = file.end?.inputs;
+    const isKnown = (topic: string): boolean => Object.hasOwn(end?.inputs ?? {}, topic);
     if (
       isNew ||
-      known === undefined ||
-      Object.keys(this.#epochs.inputs.positions).some((topic) => !Object.hasOwn(known, topic))
+      end === null ||
+      !Object.keys(this.#epochs.inputs.positions).every(isKnown) ||
+      graph.sources.some(({ topic }) => !isKnown(topic) && !end.awaited?.includes(topic))
     )
       await this.#commit({ rows: [], outputs: [] }, isNew ? [jsonRecord(tags.views, views)] : []);
     if (shard === 0)
@@ -201,12 +208,15 @@ export class Ownership {
   /** `own`: records that the file keeps as they are. */
   async #commit({ rows, outputs }: Commit, own: readonly ChangelogRecord[]): Promise<void> {
     const { inputs, heard } = this.#epochs;
-    const { fingerprint } = this.#shape;
+    const { fingerprint, routes } = this.#shape;
+    const { positions } = inputs;
     const end: EpochEnd = {
       format: 1,
       fingerprint,
+      routes,
       time: this.#task.world.now(),
-      inputs: inputs.positions,
+      inputs: positions,
+      ...absentInputs(this.#task.graph, { start: this.#start, now: positions }),
       heard,
     };
     const kept = [...own, jsonRecord(tags.end, end)];

@@ -17,6 +17,8 @@ export interface ProgressParts {
 }
 
 const tellMs = 1_000;
+/** The offsets of a group without members expire, and an app that fails after that would have no lag. */
+const renewMs = 3_600_000;
 const purgeMs = 30_000;
 const patienceMs = 3_000;
 
@@ -24,6 +26,7 @@ export class Progress {
   readonly #parts: ProgressParts;
   #told = "";
   #toldAt = -Infinity;
+  #renewAt = 0;
   #purgedAt = -Infinity;
   #underWay: Promise<void> | null = null;
 
@@ -65,7 +68,7 @@ export class Progress {
       ),
     );
     const text = JSON.stringify(offsets);
-    if (offsets.length === 0 || text === this.#told) return;
+    if (offsets.length === 0 || (text === this.#told && world.monotonic() < this.#renewAt)) return;
     try {
       await withDeadline(world, { ms: patienceMs, signal }, async (limited) => {
         await this.#purge(positions, limited);
@@ -78,7 +81,7 @@ export class Progress {
           signal: limited,
         });
       });
-      this.#told = text;
+      [this.#told, this.#renewAt] = [text, world.monotonic() + renewMs];
       warn("progress", null);
     } catch (error) {
       if (!signal.aborted)
