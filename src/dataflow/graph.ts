@@ -149,7 +149,8 @@ export class Graph {
       .filter(({ operator }) => operator.kind === "repartition")
       .map((node) => {
         const fed = stateful.filter((one) => isFedBy(one, node)).map(({ name }) => name);
-        return `${node.name}: between shards, from ${originsOf(node)} to ${fed.sort().join(", ") || "outputs"}`;
+        const origins = [...new Set(originsOf(node).split(", "))].sort().join(", ");
+        return `${node.name}: between shards, from ${origins} to ${fed.sort().join(", ") || "outputs"}`;
       });
   }
 

@@ -30,6 +30,8 @@ const sliceBytes = 1_048_576;
 const unusedMsMax = 600_000;
 const readerWaitMsMax = 10_000;
 const againMs = 250;
+/** With less, a copy may be stale before its first page has come, and be made anew without ever leaving the thread. */
+const trustMsMin = 500;
 /** A damaged record fails in the same way until compaction takes it, and each try may hold the thread. */
 const damagedAgainMs = 30_000;
 
@@ -154,8 +156,15 @@ export class Follower {
 
   /** A follower lives as long as its node, and the topic may be altered meanwhile. */
   #readTrust(): void {
-    const { configs } = granted(this.#parts.broker.topics.describe(this.#parts.topic));
+    const { broker, topic } = this.#parts;
+    const { configs } = granted(broker.topics.describe(topic));
+    // A longer retention brings no tombstone back.
+    if (this.trustMs > 0 && !this.#isTrusted) this.copy.endSeenAt = 0;
     this.trustMs = trustMsOf(configs.find(({ name }) => name === "delete.retention.ms")?.value);
+    if (this.trustMs >= trustMsMin) return;
+    this.copy.endSeenAt = 0;
+    const detail = `Raise the delete.retention.ms of ${topic}: deletions may be gone before they are read`;
+    throw new Fault("invalid_config", detail);
   }
 
   /** False: the copy is elsewhere now. */

@@ -153,6 +153,8 @@ export class Ownership {
     if (
       isNew ||
       end === null ||
+      // Else an idle shard would take on a version that the others refuse, and then refuse theirs.
+      (shards > 1 && end.routes === undefined) ||
       !Object.keys(this.#epochs.inputs.positions).every(isKnown) ||
       graph.sources.some(({ topic }) => !isKnown(topic) && !end.awaited?.includes(topic))
     )

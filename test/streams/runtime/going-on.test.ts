@@ -4,6 +4,7 @@ import { expect, spyOn, test } from "bun:test";
 import { app, sum } from "../../../src/streams/index.ts";
 import { Progress } from "../../../src/streams/runtime/progress.ts";
 import { Copy } from "../../../src/views/copy.ts";
+import { Follower } from "../../../src/views/follower.ts";
 import { systemWorld } from "../../../src/world.ts";
 import { dealtWith, readAll, Rig, until } from "./rig.ts";
 
@@ -44,6 +45,31 @@ test("records between shards never reach another step than they were sent to", a
   expect(await rig.rows("refunds")).toEqual({});
   expect(failure).toMatchObject({ code: "state_mismatch" });
   await dealtWith(run(1, ["sales", "refunds"]), 1);
+});
+
+test("an idle shard with the state of an older build refuses what a busy one would", async () => {
+  await using rig = await Rig.start();
+  await rig.client.admin.createTopic("in");
+  const older = copying("in");
+  spyOn(older, "routes").mockReturnValue(undefined as never);
+  for (const graph of [older, copying("in")]) {
+    const task = rig.run({ graph, shards: 2 });
+    await dealtWith(task, 0);
+    await task.stop();
+  }
+  const made = app("bank");
+  made.stream("in").repartition().to("out");
+  const task = rig.run({ graph: made.graph, shards: 2 });
+  const failure = await dealtWith(task, 0).catch((error: unknown) => error);
+  expect(failure).toMatchObject({ code: "state_mismatch" });
+});
+
+test("branches that meet again before a repartition() leave its route as it is", () => {
+  const [plain, branched] = [app("bank"), app("bank")];
+  plain.stream("a").merge(plain.stream("b")).repartition();
+  const { some, rest } = branched.stream("b").split({ some: Boolean });
+  some.merge(branched.stream("a")).merge(rest).repartition();
+  expect(branched.graph.routes()).toEqual(plain.graph.routes());
 });
 
 test.each(["goes on where it was", "may have been made anew"])(
@@ -105,17 +131,40 @@ test("positions that stand still are told again before the group forgets them", 
   expect(asks).toHaveBeenCalledTimes(2);
 });
 
-test("a view's copy is trusted by the delete.retention.ms that its changelog has now", async () => {
+test.each([
+  [86_400_000, 3_600_000],
+  [3_600_000, 86_400_000],
+])(
+  "a view's copy is trusted by the lower delete.retention.ms of %d and then %d",
+  async (before, now) => {
+    await using rig = await Rig.start();
+    const made = app("bank");
+    made.table("in").view("rows");
+    await dealtWith(rig.run({ graph: made.graph }), 0);
+    using begins = spyOn(Copy.prototype, "begin");
+    await rig.client.admin.alterConfigs("bank-changelog", { "delete.retention.ms": before });
+    await rig.broker.fetch("/v1/views/rows");
+    await rig.client.admin.alterConfigs("bank-changelog", { "delete.retention.ms": now });
+    const copy = begins.mock.contexts[0] as Copy;
+    copy.endSeenAt -= 7_200_000;
+    await rig.broker.send("in", { key: "k", value: 1 });
+    await until("the row", () => copy.asOf.offsets["in"]?.[0] === 1);
+    expect(copy.builds).toBe(2);
+  },
+);
+
+test("a changelog that keeps no tombstones does not hang the node", async () => {
   await using rig = await Rig.start();
   const made = app("bank");
   made.table("in").view("rows");
   await dealtWith(rig.run({ graph: made.graph }), 0);
-  using begins = spyOn(Copy.prototype, "begin");
-  await rig.broker.fetch("/v1/views/rows");
+  await rig.client.admin.alterConfigs("bank-changelog", { "delete.retention.ms": 0 });
+  using enters = spyOn(Follower.prototype, "enter");
+  const answer = rig.broker.fetch("/v1/views/rows");
+  await until("the reader", () => enters.mock.calls.length > 0);
+  const follower = enters.mock.contexts[0] as Follower;
+  const refusal = await follower.enter([], AbortSignal.abort()).catch(String);
+  expect(refusal).toContain("Raise the delete.retention.ms");
   await rig.client.admin.alterConfigs("bank-changelog", { "delete.retention.ms": 3_600_000 });
-  const copy = begins.mock.contexts[0] as Copy;
-  copy.endSeenAt -= 7_200_000;
-  await rig.broker.send("in", { key: "k", value: 1 });
-  await until("the row", () => copy.asOf.offsets["in"]?.[0] === 1);
-  expect(copy.builds).toBe(2);
+  expect((await answer).status).toBe(200);
 });
