@@ -27,6 +27,7 @@ import { Interrupted, interruptibleInput } from "./interruptible-input.ts";
 import { lineGroups } from "./lines.ts";
 import { recordOfLine, wrapped, type LineFormat } from "./record-line.ts";
 import { lineFormatOf } from "./schema-properties.ts";
+import { answeringFirst } from "./target.ts";
 
 /** Half of the default max.message.bytes: a batch of short lines is never too large for a topic of default limits. */
 const batchCharsMax = 512 * 1024;
@@ -258,7 +259,7 @@ async function sendUntilAnswered(sender: Sender, batch: Batch): Promise<Outcome>
     // A quota is no failure, and one batch may use it up for minutes.
     if (debt) call.terminal.say(`Waiting: ${debt.message}`);
     else if (failures === 0) call.terminal.say("The node does not take records now; trying again");
-    if (!debt && !(answer instanceof Unreachable)) turnToNextNode(sender);
+    if (!debt && !(answer instanceof Unreachable)) await turnToNextNode(sender);
     await pauseUnlessInterrupted(sender, debt?.retryAfterMs ?? retryAfterMs[failures++]);
     // The attempt that follows is the last one.
     if (sender.interrupted.aborted) failures = retryAfterMs.length;
@@ -266,10 +267,11 @@ async function sendUntilAnswered(sender: Sender, batch: Batch): Promise<Outcome>
 }
 
 /** By itself the client leaves only a node that does not answer. One that has lost its peers does, and so does its proxy. */
-function turnToNextNode(sender: Sender): void {
+async function turnToNextNode(sender: Sender): Promise<void> {
   const [first, ...others] = sender.urls;
-  sender.urls = [...others, first];
-  sender.client = new Client({ ...sender.call.options, url: sender.urls.join() });
+  const target = await answeringFirst({ ...sender.call.options, url: [...others, first].join() });
+  sender.urls = urlsOf(target.url);
+  sender.client = new Client(target);
 }
 
 async function pauseUnlessInterrupted({ call, interrupted }: Sender, ms: number): Promise<void> {

@@ -45,7 +45,7 @@ export async function withTarget({ options, origins, terminal }: Invocation): Pr
 
 /** Of several URLs, the first that answers goes in front. A request passes over a node that refuses the connection, but waits
  *  20 s for one that hangs or whose machine is off (client.ts), and a write cannot go on to the next then. */
-async function answeringFirst(options: Options): Promise<Options> {
+export async function answeringFirst(options: Options): Promise<Options> {
   if (!options.url.includes(",")) return options;
   const { Client, urlsOf } = await import("./client.ts");
   const urls = urlsOf(options.url);

@@ -75,3 +75,12 @@ test.each<[number, unknown]>([
   const ran = await runLine(`produce t --url ${ill.url.host},${well.url.host}`, { input: "a\n" });
   expect(ran.code).toBe(0);
 });
+
+test("produce does not leave a node that refuses for one that gives no answer", async () => {
+  const at = { port: 0, hostname: "127.0.0.1" };
+  using ill = Bun.serve({ ...at, fetch: () => Response.json(error, { status: 503 }) });
+  using mute = Bun.listen({ ...at, socket: { data: (socket) => void socket.end() } });
+  const urls = `${ill.url.host},127.0.0.1:${mute.port}`;
+  const { err } = await runLine(`produce t --url ${urls}`, { input: "a\n" });
+  expect(err).toContain("Line 1 was not written: No leader");
+});
