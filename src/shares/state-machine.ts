@@ -141,7 +141,10 @@ export function shareStateMachine(topics: Topics, room = new NodeRoom()): Machin
     resign: ({ usage }) => void room.usages.delete(usage),
     decide(request, at, ticket) {
       const { records, answer } = decide(request, at);
-      return { records, answers: [[ticket, answer]], confirm: request.kind === "describe" };
+      // A deposed leader finds nothing to delete where the group has begun at its successor.
+      const confirm =
+        request.kind === "delete" ? records?.length === 0 : request.kind === "describe";
+      return { records, answers: [[ticket, answer]], confirm };
     },
     expire: (_, at) => sweep(at, topics),
   };

@@ -1,6 +1,7 @@
 // Leases are settled at any node, also at one that has not heard of their topic or partition yet.
 
 import { expect, spyOn, test } from "bun:test";
+import { verbs } from "../../src/broker/partition-verbs.ts";
 import { Sessions } from "../../src/broker/sessions.ts";
 import { refuse } from "../../src/errors.ts";
 import { sleep } from "../../src/world.ts";
@@ -60,4 +61,17 @@ test("a node that has missed a group's dead-letter topic skips no record at its 
   expect(await queue.settle(await queue.lease(), { type: "reject" })).toEqual(["ok"]);
   await queue.pass(3_000);
   expect(await queue.deadLetters()).toMatchObject([{ value: "a" }]);
+}, 60_000);
+
+test("a coordinator that may be deposed does not say that there was nothing to delete", async () => {
+  const queue = await Queue.of({ nodes: 3 });
+  const { cluster } = queue;
+  using run = spyOn(verbs.coordinate, "run");
+  await queue.lease();
+  const [log, asked, ...rest] = run.mock.calls.findLast(([, one]) => "endOffset" in one.request)!;
+  const request = { ...asked.request, kind: "delete", topicIds: ["begun at its successor"] };
+  const remove = () => cluster.until(Promise.resolve(run(log, { ...asked, request }, ...rest)));
+  expect(await remove()).toMatchObject({ ok: true });
+  for (const node of [1, 2, 3]) cluster.network.cut(node, (node % 3) + 1);
+  expect(await remove()).toMatchObject({ ok: false });
 }, 60_000);
