@@ -26,6 +26,9 @@ test.each([
   ["has grown", "a\nb\nc\n", {}, ["c"]],
   ["was cut and has grown beyond the position", "first\nnext\n", {}, ["first", "next"]],
   ["was cut under a writer that keeps its place", "\0\0\0\0c\n", {}, ["c"]],
+  ["has a hole that ends behind the position", "\0\0\0\0\0\0c\n", {}, ["c"]],
+  ["was seen empty before its hole", "\0\0\0\0c\n", { position: 0 }, ["c"]],
+  ["has a hole longer than any line", `${"\0".repeat(2 ** 21 + 3)}cd\n`, {}, ["cd"]],
   ["has its position set by hand", "a\nb\n", { position: 2 }, ["b"]],
 ])("the source goes on rightly in a file that %s", async (_, text, edit, lines) => {
   using folder = scratchFolder();

@@ -45,6 +45,7 @@ export const fileSource = defineSource({
       while (!context.signal.aborted) {
         const [named, own] = [await look(), await handle.stat()];
         const found = await linesBehind(reached, { handle, own, linesMax });
+        const { position } = reached;
         reached = found?.reached ?? unread;
         // While its successor is empty, the writer may not have moved yet.
         const isLeft = named === null ? own.nlink === 0 : named.ino !== own.ino && named.size > 0;
@@ -53,7 +54,8 @@ export const fileSource = defineSource({
         else if (found.lines.length > 0) {
           const records = found.lines.map((value) => ({ topic, value, valueSchema }));
           yield { records, partition, offset: reached };
-        } else if (isLeft) break;
+        } else if (reached.position > position) continue;
+        else if (isLeft) break;
         else await pause(context, lookMs);
       }
     }
@@ -83,17 +85,23 @@ async function linesBehind(
   const isHole = buffer.subarray(0, position - start).every((byte) => byte === 0);
   if (!isHole && mark?.startsWith(`${position}:`) && mark !== markAt(position)) return null;
   const read = buffer.subarray(position - start, bytesRead);
-  const { lines, bytes } = linesIn(read, linesMax);
+  const { lines, bytes } = linesIn(read, { from: isHole ? holeBytes(read) : 0, linesMax });
   if (bytes === 0 && read.length === lineBytesMax)
     throw new Error(`The line at byte ${position} is longer than ${lineBytesMax} bytes`);
   const end = position + bytes;
   return { lines, reached: { position: end, inode: String(own.ino), mark: markAt(end) } };
 }
 
+/** Zeros up to the file's end are none: they may be room that the writer has yet to fill. */
+function holeBytes(read: Buffer): number {
+  const end = read.findIndex((byte) => byte !== 0);
+  return end < 0 && read.length === lineBytesMax ? read.length : Math.max(0, end);
+}
+
 /** Whole lines alone: the last one may still be being written. */
-function linesIn(read: Buffer, linesMax: number) {
+function linesIn(read: Buffer, { from, linesMax }: { from: number; linesMax: number }) {
   const lines: string[] = [];
-  let bytes = 0;
+  let bytes = from;
   for (
     let end = read.indexOf(10);
     end >= 0 && lines.length < linesMax;
