@@ -20,6 +20,7 @@ test("summaryOf() reads the counts of the runner", () => {
 
 test("summaryOf() counts a failure when the runner died without a summary", () => {
   expect(summaryOf("Segmentation fault", 139)).toEqual({ passed: 0, failed: 1, skipped: 0 });
+  expect(summaryOf("(pass) before one that calls exit(0)", 0).failed).toBe(1);
 });
 
 test("summaryOf() counts a failure when the runner failed and no test did", () => {

@@ -14,9 +14,10 @@ export function summaryOf(output: string, exitCode: number): TestSummary {
     return Number(lines.at(-1)?.[1] ?? 0);
   };
   const failed = number("fail");
+  const isWhole = exitCode === 0 && /^Ran \d+ test/m.test(output);
   return {
     passed: number("pass"),
-    failed: exitCode !== 0 && failed === 0 ? 1 : failed,
+    failed: !isWhole && failed === 0 ? 1 : failed,
     skipped: number("skip") + number("todo"),
   };
 }
