@@ -137,7 +137,8 @@ export class Graph {
       .filter(({ operator }) => operator.layout !== undefined)
       .map((node) => {
         const { kind, layout, inputs } = node.operator;
-        return `${node.name}: ${kind}(${layout}) of ${inputs.map(originsOf).join(" and ")}`;
+        const origins = inputs.map((input) => originsOf(input).join(", "));
+        return `${node.name}: ${kind}(${layout}) of ${origins.join(" and ")}`;
       });
     return lines.sort().join("\n");
   }
@@ -149,7 +150,7 @@ export class Graph {
       .filter(({ operator }) => operator.kind === "repartition")
       .map((node) => {
         const fed = stateful.filter((one) => isFedBy(one, node)).map(({ name }) => name);
-        const origins = [...new Set(originsOf(node).split(", "))].sort().join(", ");
+        const origins = [...new Set(originsOf(node))].sort().join(", ");
         return `${node.name}: between shards, from ${origins} to ${fed.sort().join(", ") || "outputs"}`;
       });
   }
@@ -177,9 +178,9 @@ export class Graph {
 }
 
 /** The nearest topics and nodes with state that feed a flow. */
-function originsOf({ name, operator }: Flow): string {
-  if (operator.inputs.length === 0) return operator.detail ?? name;
-  return operator.layout === undefined ? operator.inputs.map(originsOf).join(", ") : name;
+function originsOf({ name, operator }: Flow): string[] {
+  if (operator.inputs.length === 0) return [operator.detail ?? name];
+  return operator.layout === undefined ? operator.inputs.flatMap(originsOf) : [name];
 }
 
 /** With no state in between. */
