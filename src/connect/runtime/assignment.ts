@@ -5,12 +5,13 @@
 
 import type { Client, Topic } from "../../../edge/client/client.ts";
 import { murmur2 } from "../../bytes/murmur2.ts";
+import { unless } from "../../jobs/client-errors.ts";
 import { incarnationOf } from "../../records/incarnation.ts";
 import type { ConfigOf } from "../config.ts";
 import { wholeNames, type sinkSettings } from "../connector-spec.ts";
 import type { Origin } from "../data.ts";
 import type { ConnectorContext, SinkPartition } from "../plugin.ts";
-import { groupOffsets, unless } from "./offsets.ts";
+import { groupOffsets } from "./offsets.ts";
 
 export type SinkSettings = ConfigOf<typeof sinkSettings>;
 

@@ -6,9 +6,9 @@
 //   "tasks"           {"revision":7,"count":3}  all tasks of earlier revisions were fenced; so many there have been
 //   "rewinds"         2                         how often somebody changed a sink's offsets
 
-import { RivuletError, type AtomicRecord, type Client } from "../../../edge/client/client.ts";
-import type { Start } from "../../../edge/client/client.ts";
+import type { AtomicRecord, Client, Start } from "../../../edge/client/client.ts";
 import { parseAnyNames } from "../../bytes/numeric-names.ts";
+import { unless } from "../../jobs/client-errors.ts";
 import { codes, Fault, type Code } from "../../errors.ts";
 import { fenceIdOf } from "../../jobs/fence.ts";
 import { groupOf, offsetsTopicOf, tasksMax } from "../connector-spec.ts";
@@ -165,12 +165,4 @@ export async function createTopic(
   const found = await client.admin.describeTopic(name).catch(unless("unknown_topic_or_partition"));
   if (found === null)
     await client.admin.createTopic(name, options).catch(unless("topic_already_exists"));
-}
-
-/** For catch(): null for that code. */
-export function unless(code: Code) {
-  return (thrown: unknown): null => {
-    if (thrown instanceof RivuletError && thrown.code === code) return null;
-    throw thrown;
-  };
 }

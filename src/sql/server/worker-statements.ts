@@ -4,7 +4,7 @@
 //
 //   planned --(rights)--> topics and schemas are made; prepared --(the write)--> topics are deleted; done
 
-import { RivuletError } from "../../../edge/client/client.ts";
+import { unless } from "../../jobs/client-errors.ts";
 import type { TaskContext } from "../../jobs/task.ts";
 import { registryOf } from "../../streams/runtime/registry-calls.ts";
 import {
@@ -166,7 +166,7 @@ class Runner {
   /** With its subjects; resolves with a sentence for each that stays, whose schema the next topic of that name would get. */
   async #deleteTopic(topic: string): Promise<string[]> {
     const { client, signal } = this.#context;
-    await client.admin.deleteTopic(topic, { signal }).catch(unlessUnknownTopic);
+    await client.admin.deleteTopic(topic, { signal }).catch(unless("unknown_topic_or_partition"));
     const sentences: string[] = [];
     for (const subject of [subjectOf(topic, "KEY"), subjectOf(topic, "VALUE")]) {
       const answer = await client.fetch(
@@ -208,8 +208,10 @@ class Runner {
 
   async #describeTopic(name: string) {
     const { client, signal } = this.#context;
-    const topic = await client.admin.describeTopic(name, { signal }).catch(unlessUnknownTopic);
-    if (topic === undefined) return undefined;
+    const topic = await client.admin
+      .describeTopic(name, { signal })
+      .catch(unless("unknown_topic_or_partition"));
+    if (topic === null) return undefined;
     const { partitions, replicationFactor: replicas, configs } = topic;
     return {
       partitions,
@@ -217,12 +219,6 @@ class Runner {
       ...("retention.ms" in configs && { retentionMs: Number(configs["retention.ms"]) }),
     };
   }
-}
-
-function unlessUnknownTopic(error: unknown): undefined {
-  if (error instanceof RivuletError && error.code === "unknown_topic_or_partition")
-    return undefined;
-  throw error;
 }
 
 /** As ksqlDB names them: stream/`ORDERS`/create. */

@@ -13,6 +13,7 @@ import type {
   ReadRecord,
   Topic,
 } from "../../../edge/client/client.ts";
+import { hasCode } from "../../jobs/client-errors.ts";
 import { Fault } from "../../errors.ts";
 import { limits } from "../../limits.ts";
 import { PageSize } from "../../page-size.ts";
@@ -24,7 +25,7 @@ import {
   trustMsOf,
   type ChangelogRecord,
 } from "./changelog-format.ts";
-import { hasCode, isAtEnd, pageBytes } from "./input-topic.ts";
+import { isAtEnd, pageBytes } from "./input-topic.ts";
 
 export interface ChangelogPage {
   readonly records: readonly ChangelogRecord[];

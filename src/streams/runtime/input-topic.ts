@@ -12,6 +12,7 @@ import {
   type Page,
   type ReadRecord,
 } from "../../../edge/client/client.ts";
+import { hasCode } from "../../jobs/client-errors.ts";
 import type { InputRecord } from "../../dataflow/ports.ts";
 import { Fault } from "../../errors.ts";
 import { PageSize } from "../../page-size.ts";
@@ -372,9 +373,6 @@ interface How {
   readonly waitMs: number;
   readonly signal: AbortSignal;
 }
-
-export const hasCode = (error: unknown, ...codes: readonly string[]): boolean =>
-  error instanceof RivuletError && codes.includes(error.code);
 
 export const isAtEnd = (one: Page["partitions"][number]): boolean =>
   one.nextOffset >= (one.lastStableOffset ?? one.highWatermark);

@@ -2,10 +2,10 @@
 //
 // Promise: the changelog goes last, so a reset that was broken off can be run again. Left to others: stopping the app first.
 
-import type { Client, RivuletError } from "../../../edge/client/client.ts";
+import type { Client } from "../../../edge/client/client.ts";
+import { unless } from "../../jobs/client-errors.ts";
 import { viewTopicPrefix } from "../../views/table.ts";
 import { namesOf } from "./changelog-format.ts";
-import { hasCode } from "./input-topic.ts";
 import { claimOf } from "./view-row.ts";
 
 /** Resolves with the topics that were deleted. Rejects with RivuletError. */
@@ -33,10 +33,3 @@ export async function resetApp(client: Client, app: string): Promise<string[]> {
   for (const topic of topics) await client.admin.deleteTopic(topic);
   return topics;
 }
-
-const unless =
-  (code: string) =>
-  (error: RivuletError): null => {
-    if (hasCode(error, code)) return null;
-    throw error;
-  };

@@ -4,6 +4,7 @@
 // file may lag the changelog, and never leads it. So there is nothing to roll back after a crash, and it may be deleted.
 
 import { rmSync, statSync } from "node:fs";
+import { hasCode } from "../../jobs/client-errors.ts";
 import { fromArray, toArray } from "../../dataflow/key-bytes.ts";
 import { restoreRow } from "../../dataflow/state.ts";
 import { SqliteStore } from "../../dataflow/store/sqlite.ts";
@@ -13,7 +14,6 @@ import { openSqlite, type Connection, type SqlValue } from "../../journal/sqlite
 import { pause, type World } from "../../world.ts";
 import { tags, textOf, type ChangelogRecord, type EpochEnd } from "./changelog-format.ts";
 import type { Changelog } from "./changelog.ts";
-import { hasCode } from "./input-topic.ts";
 import type { ViewDefinition } from "./view-row.ts";
 
 interface Reach {

@@ -9,13 +9,13 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { RivuletError, type Client } from "../../../edge/client/client.ts";
+import { hasCode } from "../../jobs/client-errors.ts";
 import { isDamaged, messageOf } from "../../errors.ts";
 import { pause, type World } from "../../world.ts";
 import { openChangelog, type Shard } from "./changelog.ts";
 import { checkShape } from "./compatibility.ts";
 import type { Processing } from "./epochs.ts";
 import { Search } from "./failures.ts";
-import { hasCode } from "./input-topic.ts";
 import { EpochRefused, Ownership, shapeOf } from "./ownership.ts";
 import type { AppSettings, RunOptions } from "./run-options.ts";
 import { StateFile } from "./state-file.ts";

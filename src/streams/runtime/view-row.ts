@@ -5,6 +5,7 @@
 // Promise: a row carries its own JSON text, so every node answers with the very text that the app made.
 
 import { Buffer } from "node:buffer";
+import { hasCode } from "../../jobs/client-errors.ts";
 import { pack } from "msgpackr";
 import type { Client } from "../../../edge/client/client.ts";
 import { toArray } from "../../dataflow/key-bytes.ts";
@@ -14,7 +15,6 @@ import { Fault } from "../../errors.ts";
 import { topicOfView, type ViewColumn } from "../../views/table.ts";
 import { namesOf, tags, textOf, type ChangelogRecord } from "./changelog-format.ts";
 import { topicOrNew } from "./changelog.ts";
-import { hasCode } from "./input-topic.ts";
 
 export interface ViewDefinition {
   readonly name: string;
