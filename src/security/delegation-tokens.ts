@@ -168,8 +168,10 @@ export function tokenAccount(
 }
 
 /** null for tokens of any kind, whose bounds a delegation token would outlive or outgrow. */
-function originOf(security: Security, { mechanism, clientId, narrowed }: Caller): Origin | null {
-  if (narrowed !== null) return null;
+function originOf(security: Security, caller: Caller): Origin | null {
+  const { mechanism, clientId, narrowed } = caller;
+  // While auth is observed a replaced password comes this far, and its token would live by the new one.
+  if (narrowed !== null || caller.isRevoked()) return null;
   if (mechanism === "api_key") return { kind: "api_key", id: clientId };
   if (mechanism === "certificate") return { kind: "certificate" };
   if (mechanism !== "PLAIN" && !mechanism.startsWith("SCRAM-")) return null;

@@ -8,6 +8,7 @@ import { Session } from "../../src/kafka/sasl/session.ts";
 import { limits } from "../../src/limits.ts";
 import { createToken, liveTokens } from "../../src/security/delegation-tokens.ts";
 import { Freshness } from "../../src/security/freshness.ts";
+import { alterUser, credentialsOfPassword, userAccount } from "../../src/security/scram-users.ts";
 import { Security } from "../../src/security/security.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { bearerMessage } from "./sasl-client.ts";
@@ -179,4 +180,20 @@ test("a login that began before the node caught up is not refused for good", asy
   late.session.handshake("OAUTHBEARER", "wrapped");
   const [round] = await Promise.all([late.send("wrong"), late.world.run(200)]);
   expect(round).toMatchObject({ code: "authentication_failed" });
+});
+
+test("while auth is observed, a password that was replaced gets no delegation token", async () => {
+  const world = new VirtualWorld(1);
+  const security = new Security({ world, auth: { mode: "observe" } });
+  const set = async (password: string) => {
+    const put = await credentialsOfPassword(password, world);
+    await alterUser(security, anonymous, { name: "admin", put, remove: [] });
+  };
+  await set("stolen");
+  const thief = { ...userAccount(security, "admin", "SCRAM-SHA-256")!.credential, host: "" };
+  await set("new");
+  const wanted = { owner: thief.principal, renewers: [], lifetimeMs: -1 };
+  expect(await createToken(security, thief, wanted)).toMatchObject({
+    code: "delegation_token_request_not_allowed",
+  });
 });
