@@ -4,6 +4,7 @@
 //   logins                                               a principal's first hundred in a minute; then counted by
 //                                                        subject and host
 //   offsets set by somebody who is no member             the same; counted by group
+//   changes of delegation tokens                         the same; counted by kind
 //   other allowed actions                                the first in a minute for each principal, action and resource
 //   denials and failed logins                            a principal's first ten in a minute; then one line for each
 //                                                        action and resource at the minute's end, with a count
@@ -54,7 +55,7 @@ interface Question {
 
 const minuteMs = 60_000;
 /** Of one principal in a minute. */
-const inFull = { denials: 10, logins: 100, moves: 100 } as const;
+const inFull = { denials: 10, logins: 100, moves: 100, tokens: 100 } as const;
 /** Different lines of one principal in a minute; all further ones are counted in one. */
 const linesMax = { counted: 20, allowed: 10_000, allowedAnonymous: 100 } as const;
 /** Of a text that a caller chose. */
@@ -64,10 +65,7 @@ const textCharsMax = 255;
 const shareMax = { allowed: 0.25, changes: 0.5 } as const;
 
 /** One principal's minute. */
-interface Tally {
-  denials: number;
-  logins: number;
-  moves: number;
+interface Tally extends Record<keyof typeof inFull, number> {
   readonly allowed: Set<string>;
   readonly counted: Map<string, { readonly event: AuditEvent; count: number }>;
 }
@@ -127,14 +125,19 @@ export class Audit {
 
   /** A change is committed. `change`: "api_key.add"; `details`: JSON without secrets. */
   changed(by: Caller, change: string, details: object): void {
-    this.#write(eventOf(by, { type: "change", subject: change, data: { change, details } }));
+    this.#write(changeOf(by, change, details));
   }
 
-  /** Bounded, unlike other changes: it needs only `read`, and a consumer that assigns itself does it with every commit. */
+  /** Of a delegation token. Bounded: it needs no right. */
+  changedToken(by: Caller, change: string, details: object): void {
+    this.#bounded("tokens", by.principal, change, changeOf(by, change, details));
+  }
+
+  /** Bounded: it needs only `read`, and a consumer that assigns itself does it with every commit. */
   movedOffsets(by: Caller, group: string, more: object): void {
     const change = "offsets.move";
     const details = { group: group.slice(0, textCharsMax), ...more };
-    const event = eventOf(by, { type: "change", subject: change, data: { change, details } });
+    const event = changeOf(by, change, details);
     this.#bounded("moves", by.principal, `${change} ${details.group}`, event);
   }
 
@@ -178,6 +181,7 @@ export class Audit {
         denials: 0,
         logins: 0,
         moves: 0,
+        tokens: 0,
         allowed: new Set(),
         counted: new Map(),
       });
@@ -203,6 +207,9 @@ function count({ counted }: Tally, key: string, event: AuditEvent): void {
   if (line === undefined) counted.set(key, { event, count: 1 });
   else line.count += 1;
 }
+
+const changeOf = (by: Caller, change: string, details: object): AuditEvent =>
+  eventOf(by, { type: "change", subject: change, data: { change, details } });
 
 function eventOf(caller: Caller, event: AuditEvent): AuditEvent {
   const { principal, subject, mechanism, clientId, host, request } = caller;

@@ -104,7 +104,7 @@ export async function createToken(
     tokens.put(token.id, token),
   ]);
   if (!changed.ok) return changed;
-  security.audit.changed(caller, "delegation_token.create", shown);
+  security.audit.changedToken(caller, "delegation_token.create", shown);
   return { ok: true as const, token, hmac };
 }
 
@@ -132,7 +132,7 @@ export async function setTokenExpiry(
     periodMs === 0 ? tokens.remove(id) : tokens.replace(id, token, { ...token, expiresAt }),
   ]);
   if (!changed.ok) return changed;
-  security.audit.changed(caller, "delegation_token.set_expiry", { id, expiresAt });
+  security.audit.changedToken(caller, "delegation_token.set_expiry", { id, expiresAt });
   return { ok: true, expiresAt };
 }
 

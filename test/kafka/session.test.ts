@@ -3,10 +3,12 @@
 import { expect, spyOn, test } from "bun:test";
 import { Buffer } from "node:buffer";
 import { anonymous } from "../../src/authorize.ts";
+import { granted } from "../../src/errors.ts";
 import { Logins } from "../../src/kafka/sasl/logins.ts";
 import { Session } from "../../src/kafka/sasl/session.ts";
 import { limits } from "../../src/limits.ts";
-import { createToken, liveTokens } from "../../src/security/delegation-tokens.ts";
+import { AuditQueue } from "../../src/security/audit-queue.ts";
+import { createToken, liveTokens, setTokenExpiry } from "../../src/security/delegation-tokens.ts";
 import { Freshness } from "../../src/security/freshness.ts";
 import { alterUser, credentialsOfPassword, userAccount } from "../../src/security/scram-users.ts";
 import { Security } from "../../src/security/security.ts";
@@ -196,4 +198,17 @@ test("while auth is observed, a password that was replaced gets no delegation to
   expect(await createToken(security, thief, wanted)).toMatchObject({
     code: "delegation_token_request_not_allowed",
   });
+});
+
+test("delegation tokens need no right, so their lines in the audit log are bounded", async () => {
+  const world = new VirtualWorld(1);
+  const sink = new AuditQueue({ world, source: "", append: async () => null });
+  const security = new Security({ world, sink, auth: { mode: "on" } });
+  const caller = { ...anonymous, principal: "User:eve", mechanism: "certificate" };
+  const wanted = { owner: caller.principal, renewers: [], lifetimeMs: -1 };
+  const { hmac } = granted(await createToken(security, caller, wanted));
+  for (let i = 0; i < 150; i++) await setTokenExpiry(security, caller, { hmac, periodMs: 1_000 });
+  for (let i = 0; i < 2; i++) await createToken(security, caller, wanted);
+  await security.close();
+  expect(sink.counts.written).toBe(102);
 });
