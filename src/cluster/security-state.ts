@@ -76,6 +76,8 @@ export const noSecurity: SecurityData = [0, []];
 export class SecurityState {
   #epoch: number;
   readonly #tables = new Map<TableName, Map<string, unknown>>();
+  /** Of derived(), by table and by what made it. */
+  readonly #derived = new Map<TableName, Map<unknown, unknown>>();
 
   constructor([epoch, rows]: SecurityData = noSecurity) {
     this.#epoch = epoch;
@@ -91,11 +93,20 @@ export class SecurityState {
     return this.#rows(name) as Map<string, Row>;
   }
 
+  /** What `make` gives for the table's rows, kept until one of them changes. `make` must be a constant. Not by the epoch: any
+   *  user can move that, by a delegation token. */
+  derived<Row, Made>(of: Table<Row>, make: (rows: ReadonlyMap<string, Row>) => Made): Made {
+    const known = this.#derived.get(of.name) ?? new Map<unknown, unknown>();
+    if (!known.has(make)) this.#derived.set(of.name, known.set(make, make(this.rows(of))));
+    return known.get(make) as Made;
+  }
+
   /** null: all were applied. */
   apply(changes: readonly RowChange[]): Refusal | null {
     const refusal = this.#unexpected(changes) ?? this.#overflow(changes);
     if (refusal !== null) return refusal;
     for (const { table: name, key, row } of changes) {
+      this.#derived.delete(name);
       if (row === null) this.#rows(name).delete(key);
       else this.#rows(name).set(key, row);
     }

@@ -53,13 +53,20 @@ export function aclText(acl: Acl): string {
   return `${permission} ${principal} ${operation} ${resourceType} ${patternType} ${name} from ${host}`;
 }
 
-/** In one order at every node. Cost: all ACLs. */
+/** In one order at every node. Cost: the ACLs of the filter's principal, or all. */
 export function findAcls(security: Security, filter: AclFilter): readonly Acl[] {
-  return [...security.rows(aclTable)]
+  const rows =
+    filter.principal === undefined
+      ? [...security.rows(aclTable)]
+      : (security.derived(aclTable, byPrincipal).get(filter.principal) ?? []);
+  return rows
     .filter(([, acl]) => matchesFilter(acl, filter))
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([, acl]) => acl);
 }
+
+const byPrincipal = (rows: ReadonlyMap<string, Acl>) =>
+  Map.groupBy(rows, ([, acl]) => acl.principal);
 
 /** All or none; one that is there already stays. Refuses invalid_request, and as Security.change() does. */
 export async function addAcls(

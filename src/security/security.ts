@@ -20,7 +20,7 @@ import { auditTopic } from "../cluster/topic-names.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { World } from "../world.ts";
 import { AclMatcher, type Decision } from "./acl-matcher.ts";
-import { aclTable } from "./acls.ts";
+import { aclTable, type Acl } from "./acls.ts";
 import { apiKeyPrefix, checkApiKey, digestOf, newKeyText } from "./api-keys.ts";
 import { Audit, changesSomething, type AuditSink, type FailedLogin } from "./audit.ts";
 import { facts, isWeaker, type AuthMode, type AuthOptions } from "./auth-mode.ts";
@@ -71,7 +71,7 @@ export class Security {
   readonly #listeners = new Set<() => void>();
   readonly #granted = new Map<string, Credential>();
   #mode: AuthMode = "off";
-  /** Both of this epoch; made at the first question. */
+  /** Both of this epoch, to spare each question the look-ups of derived(). */
   #quotaRows: ReadonlyMap<string, Quota> | null = null;
   #matcher: AclMatcher | null = null;
 
@@ -89,7 +89,7 @@ export class Security {
     this.failures = new FailedLogins(world);
     this.quotas = new Quotas(
       world,
-      () => (this.#quotaRows ??= withOurSpellings(this.rows(quotaTable))),
+      () => (this.#quotaRows ??= this.derived(quotaTable, withOurSpellings)),
     );
     this.#watches = new Watches(world, () => this.#mode === "on");
     this.localKey = newKeyText(world, "local");
@@ -125,6 +125,11 @@ export class Security {
   /** Borrowed, valid until the next await. */
   rows<Row>(table: Table<Row>): ReadonlyMap<string, Row> {
     return this.#store.state().rows(table);
+  }
+
+  /** As SecurityState.derived(). */
+  derived<Row, Made>(table: Table<Row>, make: (rows: ReadonlyMap<string, Row>) => Made): Made {
+    return this.#store.state().derived(table, make);
   }
 
   /** Commits all of them or none. Refuses invalid_request (too large), policy_violation (a table is full), as
@@ -286,7 +291,7 @@ export class Security {
   }
 
   get #acls(): AclMatcher {
-    return (this.#matcher ??= new AclMatcher(this.rows(aclTable).values()));
+    return (this.#matcher ??= this.derived(aclTable, matcherOf));
   }
 
   #follow(): void {
@@ -325,6 +330,8 @@ export class Security {
     return onCluster.allowed ? onCluster : decision;
   }
 }
+
+const matcherOf = (acls: ReadonlyMap<string, Acl>) => new AclMatcher(acls.values());
 
 const denial = (rule: string): Decision => ({ allowed: false, rule, auditedIn: -1 });
 const notCovered = denial("no row of the token covers it");

@@ -1,7 +1,7 @@
 // How clients may log in at a Kafka port, and what those may who have not.
 
 import { anonymous } from "../../authorize.ts";
-import { findAcls } from "../../security/acls.ts";
+import { aclTable, type Acl } from "../../security/acls.ts";
 import { scramMechanisms } from "../../security/scram.ts";
 import type { Security } from "../../security/security.ts";
 import type { SaslMechanism } from "./mechanism.ts";
@@ -17,7 +17,6 @@ export class Logins {
   readonly mechanisms: readonly SaslMechanism[];
   /** connections.max.reauth.ms; Infinity: none. */
   readonly sessionMsMax: number;
-  #strangers: { readonly epoch: number; readonly access: StrangerAccess } | null = null;
 
   constructor(security: Security, sessionMsMax: number) {
     this.security = security;
@@ -31,15 +30,14 @@ export class Logins {
 
   get strangerAccess(): StrangerAccess {
     const { security } = this;
-    if (security.mode !== "on") return "write";
-    if (this.#strangers?.epoch !== security.epoch) {
-      const acls = findAcls(security, { principal: anonymous.principal, permission: "allow" });
-      const writes = acls.some(({ operation }) => operation === "write" || operation === "all");
-      this.#strangers = {
-        epoch: security.epoch,
-        access: writes ? "write" : acls.length > 0 ? "some" : "none",
-      };
-    }
-    return this.#strangers.access;
+    return security.mode === "on" ? security.derived(aclTable, strangerAccessIn) : "write";
   }
+}
+
+function strangerAccessIn(rows: ReadonlyMap<string, Acl>): StrangerAccess {
+  const acls = [...rows.values()].filter(
+    ({ principal, permission }) => principal === anonymous.principal && permission === "allow",
+  );
+  const writes = acls.some(({ operation }) => operation === "write" || operation === "all");
+  return writes ? "write" : acls.length > 0 ? "some" : "none";
 }
