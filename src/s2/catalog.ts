@@ -37,7 +37,9 @@ export interface Stream extends Made {
   /** A copy of the fencing token that held at the offset `at`, for when the log has no record left to tell it. */
   readonly fence?: { readonly token: string; readonly at: number };
   /** It was seen without records at that time, with its tail at `end`. */
-  readonly empty?: { readonly since: number; readonly end: number };
+  readonly seenEmpty?: { readonly since: number; readonly end: number };
+  /** The same once that has lasted long enough: a sweep may have closed it at `end`. Older nodes write it at first sight. */
+  readonly empty?: Stream["seenEmpty"];
 }
 
 export class CatalogTable {

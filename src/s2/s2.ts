@@ -70,7 +70,7 @@ export class S2 {
     const { streams } = this;
     if ((await streams.existing([stream])).length === 0) return await streams.delete(stream);
     const ageMsMin = 1_000 * stream.config.delete_on_empty.min_age_secs;
-    // One that was seen empty may be closed already, and would refuse appends for good.
+    // One that was due may be closed already, and would refuse appends for good.
     if (ageMsMin === 0 && stream.empty === undefined) return;
     const { log, appender } = streams.open(stream);
     // Else each would cost those behind it ten seconds.
@@ -79,16 +79,11 @@ export class S2 {
     if (this.#broker.isClockOff) return;
     const now = this.#world.now();
     const mayGo = ageMsMin > 0 && start === end;
-    if (mayGo && stream.empty?.end !== end)
-      return await this.catalog.change((table) =>
-        // A sweep that stalled must not move the end at which another has closed it.
-        isDeepStrictEqual(rowOf(table, stream), stream)
-          ? streamRecord(stream, { ...stream, empty: { since: now, end } })
-          : null,
-      );
-    const isDue = mayGo && now - stream.empty!.since >= ageMsMin + this.#broker.unconfirmedMs;
-    // The row is as old as the sweep, which may have waited for many leaders.
-    if (isDue && !isDeepStrictEqual(rowOf(await this.catalog.table(), stream), stream)) return;
+    const seen = [stream.seenEmpty, stream.empty].find((one) => one?.end === end);
+    if (mayGo && seen === undefined)
+      return void (await this.#note(stream, { seenEmpty: { since: now, end } }));
+    const isDue = mayGo && now - seen!.since >= ageMsMin + this.#broker.unconfirmedMs;
+    if (isDue && !(await this.#note(stream, { empty: seen }))) return;
     // The last word is an append, so that none that is acknowledged meanwhile goes with the stream.
     if (isDue)
       await appender.append({
@@ -97,5 +92,15 @@ export class S2 {
         session: { hasFailed: false },
       });
     if ((await log.end()).isClosed) await streams.delete(stream);
+  }
+
+  /** false: the row has changed. It is as old as the sweep, which may have waited for many leaders. */
+  async #note(stream: Stream, news: Pick<Stream, "seenEmpty" | "empty">): Promise<boolean> {
+    let isSame = false;
+    await this.catalog.change((table) => {
+      isSame = isDeepStrictEqual(rowOf(table, stream), stream);
+      return isSame ? streamRecord(stream, { ...stream, ...news }) : null;
+    });
+    return isSame;
   }
 }

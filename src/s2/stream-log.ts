@@ -74,7 +74,7 @@ export class StreamLog {
     // Not an earlier record's: the writes that are lost behind it may have set another.
     const token =
       seqNum === 0 ? null : (record?.token ?? (await this.#row())?.fence?.token ?? null);
-    // Any door can write the header. A sweep's own stands where it saw the stream empty.
+    // Any door can write the header. A sweep's own stands where it found the stream due.
     const isClosed = last?.isClosed === true && last.offset === (await this.#row())?.empty?.end;
     return (this.knownEnd = { seqNum, timestamp: last?.timestamp ?? 0, token, isClosed });
   }

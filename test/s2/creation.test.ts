@@ -112,24 +112,33 @@ test("a stream that was seen empty stays when delete_on_empty is lifted", async 
   expect(await cluster.until(other.streams.current(name))).not.toBeNull();
 }, 60_000);
 
-test("who may only write does not get a stream deleted by the sweep's own header", async () => {
-  const { cluster, slow, other } = await twoDoors();
-  const { row } = await cluster.until(other.streams.provision(name, { ...how, config: after(60) }));
-  await cluster.until(slow.sweep());
-  const { broker } = cluster.node(1);
-  const kept = {
-    key: null,
-    value: Buffer.from("kept"),
-    headers: [],
-    timestamp: cluster.world.now(),
-  };
-  const forged = { ...kept, headers: [[ownHeaders.closed, Buffer.from("x")] as const] };
-  const end = { topic: "s2.my-basin.s", topicId: row.topicId, offset: 0 };
-  await cluster.until(appendIfEndsAt({ broker, slabs: broker.forJobs.slabs }, end, [kept, forged]));
-  await cluster.until(slow.sweep());
-  expect(await cluster.until(other.streams.current(name))).not.toBeNull();
-  expect(await cluster.until(other.streams.open(row).log.end())).toMatchObject({ isClosed: false });
-}, 60_000);
+test.each([0, 1])(
+  "a writer's copy of the sweep's header at offset %d deletes no stream",
+  async (at) => {
+    const { cluster, slow, other } = await twoDoors();
+    const { row } = await cluster.until(
+      other.streams.provision(name, { ...how, config: after(60) }),
+    );
+    await cluster.until(slow.sweep());
+    const { broker } = cluster.node(1);
+    const kept = {
+      key: null,
+      value: Buffer.from("kept"),
+      headers: [],
+      timestamp: cluster.world.now(),
+    };
+    const forged = { ...kept, headers: [[ownHeaders.closed, Buffer.from("x")] as const] };
+    const end = { topic: "s2.my-basin.s", topicId: row.topicId, offset: 0 };
+    const records = at === 0 ? [forged] : [kept, forged];
+    await cluster.until(appendIfEndsAt({ broker, slabs: broker.forJobs.slabs }, end, records));
+    await cluster.until(slow.sweep());
+    expect(await cluster.until(other.streams.current(name))).not.toBeNull();
+    expect(await cluster.until(other.streams.open(row).log.end())).toMatchObject({
+      isClosed: false,
+    });
+  },
+  60_000,
+);
 
 test("a sweep that stalled does not replace the end that a later one saw", async () => {
   const { cluster, slow, other } = await twoDoors();
@@ -144,7 +153,7 @@ test("a sweep that stalled does not replace the end that a later one saw", async
     return { start: 0, end: 0 };
   });
   await cluster.until(slow.sweep());
-  expect((await cluster.until(other.streams.current(name)))?.empty?.end).toBe(1);
+  expect((await cluster.until(other.streams.current(name)))?.seenEmpty?.end).toBe(1);
 }, 60_000);
 
 test.each([37, 200_000])(
