@@ -20,7 +20,7 @@ const parameters: ReadonlySet<string> = new Set(
     ...Object.keys(eventSourceFields),
     "from last timestamp cursor before ticket",
     "key keyPrefix header where as decode fields isolation maxRecords maxBytes minBytes waitMs",
-    "acks keyBase64 receipts each hub.challenge hub.mode hub.verify_token",
+    "acks keyBase64 receipts each hub.challenge challenge",
   ].flatMap((names) => names.split(" ")),
 );
 

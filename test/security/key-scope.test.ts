@@ -142,11 +142,14 @@ test.each([
   ]);
 });
 
-test("a sender that may write some keys can verify its webhook's URL", async () => {
-  const path = `${orders}/webhook?key=ann&hub.mode=subscribe&hub.challenge=12&hub.verify_token=v`;
-  const answer = await shop.send(ann, `GET ${path}`);
-  expect([answer.status, await answer.text()]).toEqual([200, "12"]);
-});
+test.each(["hub.mode=subscribe&hub.challenge=12&hub.verify_token=v", "challenge=12"])(
+  "a sender that may write some keys can verify its webhook's URL by %s",
+  async (query) => {
+    const path = `${orders}/webhook?key=ann&${query}`;
+    const answer = await shop.send(ann, `GET ${path}`);
+    expect([answer.status, await answer.text()]).toEqual([200, "12"]);
+  },
+);
 
 test("lines end at the first foreign key; no partition, condition or sequence can be named", async () => {
   const lines = await post(
