@@ -176,7 +176,12 @@ function withDefaults(given: BodyTypes["Acls"]["acls"][number]): Acl {
   return { principal, host, operation, permission, resourceType, patternType, name };
 }
 
-function tell(call: RouteContext, status: number, outcome: Done): HttpAnswer {
+/** The outcome of a change of who may do what, which can hold a secret. */
+export function tell(
+  call: RouteContext,
+  status: number,
+  outcome: Done & { audience?: string },
+): HttpAnswer {
   if (!outcome.ok) return call.refuse(outcome);
   call.setHeader("cache-control", "no-store");
   return call.json(status, { ...outcome, ok: undefined });

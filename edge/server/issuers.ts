@@ -8,10 +8,8 @@ import {
   listSigningKeys,
   removeSigningKey,
 } from "../../src/security/signing-keys.ts";
-import type { Changed } from "../../src/security/store.ts";
-import type { HttpAnswer } from "../http/message.ts";
+import { tell } from "./access.ts";
 import { authOff } from "./login.ts";
-import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
 
 const shows = {
@@ -62,7 +60,7 @@ export const issuerRoutes: readonly Route[] = [
       const { security } = call.services;
       const body = security.mode === "off" ? authOff : await call.jsonBody("AddSigningKey");
       const added = body.ok ? await addSigningKey(security, call.caller, body.value) : body;
-      return told(call, 201, { ...added, audience: security.tokens?.audience });
+      return tell(call, 201, { ...added, audience: security.tokens?.audience });
     },
   }),
   route({
@@ -71,7 +69,7 @@ export const issuerRoutes: readonly Route[] = [
     path: "/v1/keys/{name}",
     summary: "Remove a signing key by its id, and end its tokens",
     handle: async (call) =>
-      told(call, 200, await removeSigningKey(call.services.security, call.caller, call.name)),
+      tell(call, 200, await removeSigningKey(call.services.security, call.caller, call.name)),
   }),
   route({
     ...adds,
@@ -82,7 +80,7 @@ export const issuerRoutes: readonly Route[] = [
     answers: { 200: { description: "Revoked", shape: "RevokedSubject" } },
     async handle(call) {
       const body = await call.jsonBody("RevokeSubject");
-      return told(
+      return tell(
         call,
         200,
         body.ok ? await revokeSubject(call.services.security, call.caller, body.value) : body,
@@ -108,7 +106,7 @@ export const issuerRoutes: readonly Route[] = [
     async handle(call) {
       const { security } = call.services;
       const body = security.mode === "off" ? authOff : await call.jsonBody("AddProvider");
-      return told(call, 201, body.ok ? await addProvider(security, call.caller, body.value) : body);
+      return tell(call, 201, body.ok ? await addProvider(security, call.caller, body.value) : body);
     },
   }),
   route({
@@ -117,14 +115,6 @@ export const issuerRoutes: readonly Route[] = [
     path: "/v1/oidc-providers/{name}",
     summary: "Remove an OIDC provider, and end the tokens and sessions of its users",
     handle: async (call) =>
-      told(call, 200, await removeProvider(call.services.security, call.caller, call.name)),
+      tell(call, 200, await removeProvider(call.services.security, call.caller, call.name)),
   }),
 ];
-
-function told(
-  call: RouteContext,
-  status: number,
-  changed: Changed & { audience?: string },
-): HttpAnswer {
-  return changed.ok ? call.json(status, { ...changed, ok: undefined }) : call.refuse(changed);
-}
