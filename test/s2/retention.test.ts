@@ -110,5 +110,5 @@ test("a sweep waits for no stream that is offline", async () => {
   await cluster.until(s2.sweep());
   expect(world.monotonic() - began).toBeLessThan(3_000);
   const rows = (await cluster.until(s2.catalog.table())).streams.get("my-basin")!.values();
-  expect(new Set(rows.map(({ empty }) => empty?.end))).toEqual(new Set([0, undefined]));
+  expect(new Set(rows.map(({ seenEmpty }) => seenEmpty?.end))).toEqual(new Set([0, undefined]));
 });
