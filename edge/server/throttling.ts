@@ -51,8 +51,8 @@ function delayOf(call: RouteContext, rates: readonly RateName[]): number | Refus
 }
 
 /** Between two pieces of a stream: waits for the debt that there is now, or until the caller leaves or the door closes. */
-export async function payDebt(call: RouteContext, rate: RateName): Promise<void> {
-  let leftMs = call.charge(rate, 0);
+export async function payDebt(call: RouteContext, rate: RateName, msMax = Infinity): Promise<void> {
+  let leftMs = Math.min(msMax, call.charge(rate, 0));
   while (leftMs > 0 && !call.services.closing.aborted && !call.context.request.signal.aborted) {
     await sleep(call.services.world, Math.min(leftMs, delayMsMax));
     leftMs = Math.min(leftMs - delayMsMax, call.charge(rate, 0));

@@ -18,6 +18,8 @@ import { batchAsJson, batchAsProto, frameOf, terminalFrameOf, type Format } from
 const unaryWaitMsMax = 60_000;
 /** S2 promises a sign of life within 15 s. */
 const heartbeatMs = 10_000;
+/** Likewise in a wait for the quota, which one for records may follow. */
+const debtHeartbeatMs = 5_000;
 
 interface Read {
   readonly call: Call;
@@ -138,7 +140,13 @@ async function* batchesOf({
     if (isFirstAtTail || (until !== null && count > 0)) until = world.monotonic() + waitMs;
     if (tail !== undefined && world.monotonic() >= until!) return;
     if (isFirstAtTail || count === 0) yield { records: [], tail };
-    await payDebt(http, "consumer_byte_rate");
+    for (let debtMs = http.charge("consumer_byte_rate", 0); debtMs > 0;) {
+      await payDebt(http, "consumer_byte_rate", Math.min(debtMs, debtHeartbeatMs));
+      lingering.check();
+      debtMs = Math.min(debtMs - debtHeartbeatMs, http.charge("consumer_byte_rate", 0));
+      // No tail while it is behind: the SDKs would take that for having caught up.
+      if (debtMs > 0) yield { records: [], tail };
+    }
     // One append may wake thousands, and batches may come out of memory without end.
     await http.step();
   }

@@ -1,0 +1,26 @@
+import { expect, spyOn, test } from "bun:test";
+import type { LocalBroker } from "../../src/broker/local-broker.ts";
+import { S2 } from "../../src/s2/s2.ts";
+import { Quotas } from "../../src/security/quotas.ts";
+import { openDoor } from "../edge/harness.ts";
+
+test("a session that waits for its quota gives signs of life, which name no tail", async () => {
+  const node = await openDoor({ s2: () => Promise.resolve(s2) });
+  const s2: S2 = new S2(node.world, node.broker as LocalBroker);
+  await using _ = { [Symbol.asyncDispose]: () => node.close() };
+  const [headers, path] = [{ "s2-basin": "my-basin" }, "/compat/s2/v1/streams/s/records"];
+  const send = (line: string, body: object) =>
+    node.send(line, { headers, body: JSON.stringify(body) });
+  await send("PUT /compat/s2/v1/basins/my-basin", { config: { create_stream_on_append: true } });
+  for (const length of [1_000, 1])
+    await send(`POST ${path}`, { records: Array.from({ length }, () => ({ body: "a" })) });
+  const answer = await node.send(`GET ${path}?seq_num=0&count=1001`, {
+    headers: { ...headers, accept: "text/event-stream" },
+  });
+  // Others keep the caller in debt: it waits for as much as it has found.
+  using charge = spyOn(Quotas.prototype, "charge");
+  charge.mockReturnValue(12_000);
+  const text = await node.world.until(answer.text());
+  expect(text.match(/(?<=^event: ).*/gm)?.join()).toBe("batch,ping,ping,batch");
+  expect(text.match(/"tail"/g)).toHaveLength(1);
+});
