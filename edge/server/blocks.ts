@@ -158,6 +158,7 @@ class BlockReader {
       this.#call.services.metrics.recordsRead += 1;
       reader.take();
     }
+    this.#call.charge("consumer_byte_rate", reader.passedBytes);
     return null;
   }
 

@@ -170,7 +170,7 @@ export function costOf(
 }
 
 /** What `use` makes of one fetch from one position, without a wait; the bytes are borrowed. Other requests have their turn
- *  first, so it may be called in a loop. */
+ *  first, so it may be called in a loop. `use` charges the quota. */
 export async function withFetched<T>(
   { services, context, consistency, seen, isolation }: RouteContext,
   {
@@ -199,7 +199,6 @@ export async function withFetched<T>(
     minBytes: 0,
   });
   if ("ok" in fetched) return fetched;
-  services.security.quotas.charge(context.caller, "consumer_byte_rate", storedBytes(fetched));
   try {
     const [part] = fetched.partitions;
     return part.ok ? await use(part) : refusedPart(services, view, { refusal: part, position });

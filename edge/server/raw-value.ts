@@ -25,6 +25,7 @@ export async function readRawValue(
     { view, position, fetchBytes: 1, history: { records: 0 } },
     (part) => {
       const record = new RecordReader(part, offset).peek();
+      call.charge("consumer_byte_rate", record?.encodedBytes ?? 0);
       if (record?.offset !== offset)
         return refuse(
           "record_not_found",

@@ -139,6 +139,7 @@ async function readWindow(
     call,
     { view: request.view, position, fetchBytes },
     async (fetched) => {
+      call.charge("consumer_byte_rate", storedBytes({ partitions: [fetched] }));
       // What it cannot give yet would be taken for a hole, and passed over.
       if (readEnd(fetched, call.isolation) < reader.position) return behind;
       const { address } = call.context.request;

@@ -39,9 +39,18 @@ test.each([
   ["key=first&maxRecords=1", 2],
   ["key=first&maxRecords=2", length],
   ["fields=b&maxRecords=10", 10],
+  ["as=raw&offset=7", 1],
+  ["before=latest&last=1", length],
 ])("a read with %s pays for the %d records that were looked at", async (query, count) => {
   await node.ask(`GET /v1/topics/t/records?${query}`);
   expectPaidFor(count);
+});
+
+test("a block pays for its own part of a batch", async () => {
+  const { topicId } = node.broker.topics.named("t")!;
+  const path = `/v1/topic-ids/${topicId}/partitions/0/blocks/0.ndjson?offset=${length - 10}`;
+  await node.ask(`GET ${path}`);
+  expectPaidFor(10);
 });
 
 test("a poll with fields pays for the records that it brings", async () => {
