@@ -1,6 +1,6 @@
 // HEAD and GET of a stream: catching up, long polls and server-sent events (the protocol's sections 5.5 to 5.8, and 10).
 
-import { lengthOf } from "../../../../src/bytes/join.ts";
+import { joinBytes, lengthOf } from "../../../../src/bytes/join.ts";
 import { encodeUtf8, encodeUtf8All } from "../../../../src/bytes/unicode.ts";
 import {
   isJsonType,
@@ -8,7 +8,7 @@ import {
   parseOffset,
   topicOf,
 } from "../../../../src/durable-streams/names.ts";
-import { invalid } from "../../../../src/durable-streams/rejection.ts";
+import { invalid, Rejection } from "../../../../src/durable-streams/rejection.ts";
 import type { Extent } from "../../../../src/durable-streams/streams.ts";
 import { granted } from "../../../../src/errors.ts";
 import { incarnationOf } from "../../../../src/records/incarnation.ts";
@@ -36,6 +36,8 @@ interface Read extends Call {
   /** The one that the reader was given last. */
   readonly cursor: string | null;
   readonly render: Render;
+  /** Its render makes characters of the bytes. */
+  readonly decodes: boolean;
 }
 
 interface Page {
@@ -60,7 +62,8 @@ export async function readStream(call: Call): Promise<HttpAnswer> {
   let extent = await durable.streams.extentOf(await durable.streams.use(path));
   const from = offset === "now" ? extent.tail : offset === "start" ? extent.start : offset;
   const type = extent.stream.contentType;
-  const read = { ...call, from, cursor, render: (live === "sse" ? eventRender : bodyRender)(type) };
+  const render = (live === "sse" ? eventRender : bodyRender)(type);
+  const read = { ...call, from, cursor, render, decodes: live === "sse" && !needsBase64(type) };
   if (live === "sse") return events(read, extent, await pageOf(read, extent, from));
   if (live !== null && from === extent.tail && !extent.isClosed) {
     const [poll, before] = [new LongPoll(http, longPollMs), extent];
@@ -132,14 +135,37 @@ function queryOf(search: string) {
 }
 
 /** A large one is read and made in its turn: its messages weigh many times their bytes. */
-function pageOf({ http, durable, render }: Read, extent: Extent, from: number): Promise<Page> {
+function pageOf(read: Read, extent: Extent, from: number): Promise<Page> {
+  const { http, durable, render } = read;
   return readInTurn(http, async (records) => {
     const reading = { records, step: () => http.step() };
-    const { values, next } = await durable.streams.read(extent, from, reading);
-    http.charge("consumer_byte_rate", lengthOf(values));
+    const between = async (start: number, tail: number) => {
+      const page = await durable.streams.read({ ...extent, tail }, start, reading);
+      http.charge("consumer_byte_rate", lengthOf(page.values));
+      return page;
+    };
+    const { values, next } = await between(from, extent.tail);
+    // It resumes within a character: the render is shown how that begins, and its event is dropped.
+    if (read.decodes && from === read.from && (values[0]?.[0] & 0xc0) === 0x80)
+      Array.from(render([await bytesBefore(from, (at) => between(at, at + 1))]));
     http.services.metrics.recordsRead += values.length;
     return { pieces: await http.map(render(values), (piece) => piece), next };
   });
+}
+
+/** The last three at least, unless they are deleted: a character has four at most. */
+async function bytesBefore(
+  end: number,
+  readAt: (offset: number) => Promise<{ values: readonly Uint8Array[] }>,
+): Promise<Uint8Array> {
+  const ends: Uint8Array[] = [];
+  try {
+    for (let at = end - 1; at >= Math.max(0, end - 3) && lengthOf(ends) < 3; at--)
+      ends.unshift(...(await readAt(at)).values.map((value) => value.subarray(-3)));
+  } catch (thrown) {
+    if (!(thrown instanceof Rejection && thrown.code === "GONE")) throw thrown;
+  }
+  return joinBytes(ends);
 }
 
 function standing({ tail, isClosed }: Extent, { next }: Page) {
