@@ -2,6 +2,7 @@ import { expect, spyOn, test } from "bun:test";
 import type { LocalBroker } from "../../src/broker/local-broker.ts";
 import { S2 } from "../../src/s2/s2.ts";
 import { Quotas } from "../../src/security/quotas.ts";
+import { nextTurn } from "../../src/world.ts";
 import { openDoor } from "../edge/harness.ts";
 
 test("a session that waits for its quota gives signs of life, which name no tail", async () => {
@@ -20,7 +21,12 @@ test("a session that waits for its quota gives signs of life, which name no tail
   // Others keep the caller in debt: it waits for as much as it has found.
   using charge = spyOn(Quotas.prototype, "charge");
   charge.mockReturnValue(12_000);
-  const text = await node.world.until(answer.text());
+  const reading = answer.text();
+  while (Bun.peek.status(reading) === "pending") {
+    await nextTurn(node.world);
+    node.world.advance(1_000);
+  }
+  const text = await reading;
   expect(text.match(/(?<=^event: ).*/gm)?.join()).toBe("batch,ping,ping,batch");
   expect(text.match(/"tail"/g)).toHaveLength(1);
 });
