@@ -12,7 +12,7 @@ import type { BodyTypes } from "../contract/schemas.ts";
 import { GroupMember, offsetFault } from "./group-member.ts";
 import { askGroup, byTopic, changeGroup, fetchOffsets, refusedPlace } from "./group-requests.ts";
 import { forCaller } from "./leaving.ts";
-import { parseTime, unknownTopic } from "./positions.ts";
+import { offsetsAt, unknownTopic } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
 import type { Fields } from "./route.ts";
 
@@ -245,7 +245,14 @@ async function targetsOf(
       const moved = (stored.get(partition) ?? logStartOffset) + shiftBy;
       return Math.min(moved, highWatermark);
     });
-  if (group === undefined) return await offsetsAt(call, { topic, bounds, time: String(timestamp) });
+  if (group === undefined) {
+    const found = await offsetsAt(call.services, {
+      topic,
+      chosen: bounds,
+      text: String(timestamp),
+    });
+    return "ok" in found ? found : new Map(found.map((one) => [one.partition, one.offset]));
+  }
   const copied = await offsetsOf(call, group, topic);
   if ("ok" in copied || bounds.some(({ partition }) => copied.has(partition))) return copied;
   return refuse(
@@ -258,28 +265,6 @@ const wrongTarget = refuse(
   "invalid_request",
   "to must be earliest, latest, or an object with one of timestamp, offset, shiftBy, group",
 );
-
-async function offsetsAt(
-  { services }: RouteContext,
-  of: {
-    readonly topic: string;
-    readonly bounds: readonly PartitionBounds[];
-    readonly time: string;
-  },
-): Promise<ReadonlyMap<number, number> | Refusal> {
-  const { topic, bounds, time } = of;
-  const timestamp = parseTime(time);
-  if (timestamp === null)
-    return refuse("invalid_request", `to.timestamp must be ms or RFC 3339, got ${time}`);
-  const wanted = bounds.map(({ partition }) => ({ topic, partition, at: { timestamp } }));
-  const found = await services.broker.records.listOffsets(wanted);
-  const targets = new Map<number, number>();
-  for (const [i, place] of found.entries()) {
-    if (!place.ok) return place;
-    targets.set(place.partition, place.offset < 0 ? bounds[i].lastStableOffset : place.offset);
-  }
-  return targets;
-}
 
 export async function handleDeleteOffsets(call: OffsetsCall): Promise<HttpAnswer> {
   const { topic: named = [] } = call.query;

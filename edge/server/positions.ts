@@ -169,11 +169,11 @@ function startWithin(
   chosen: readonly PartitionBounds[] | Refusal,
 ): Start | Refusal | Promise<Start | Refusal> {
   if ("ok" in chosen) return chosen;
-  const { query, partitions, otherwise, isolation } = request;
+  const { view, query, partitions, otherwise, isolation } = request;
   const all = partitions.length === 0;
   if (query.timestamp !== undefined)
-    return offsetsAt(services, request, { chosen, text: query.timestamp }).then((positions) =>
-      "ok" in positions ? positions : { ok: true, all, positions },
+    return offsetsAt(services, { topic: view.name, chosen, text: query.timestamp }, request).then(
+      (positions) => ("ok" in positions ? positions : { ok: true, all, positions }),
     );
   const { last } = query;
   const from = query.from ?? otherwise;
@@ -186,18 +186,18 @@ function startWithin(
   return { ok: true, all, positions };
 }
 
-async function offsetsAt(
+export async function offsetsAt(
   services: Services,
-  { view, consistency, seen, isolation }: StartRequest,
-  { chosen, text }: { readonly chosen: readonly PartitionBounds[]; readonly text: string },
+  { topic, chosen, text }: { topic: string; chosen: readonly PartitionBounds[]; text: string },
+  { consistency, seen, isolation }: Partial<StartRequest> = {},
 ): Promise<readonly Position[] | Refusal> {
   const timestamp = parseTime(text);
   if (timestamp === null)
     return invalid(`timestamp must be ms or RFC 3339, got "${text.slice(0, 80)}"`);
   const at = { timestamp };
-  const wanted = chosen.map(({ partition }) => ({ topic: view.name, partition, at }));
+  const wanted = chosen.map(({ partition }) => ({ topic, partition, at }));
   // All who search one topic share a place in the round.
-  const found = await services.steps.overPartitions(view.name, wanted, (some) =>
+  const found = await services.steps.overPartitions(topic, wanted, (some) =>
     services.broker.records.listOffsets(some, { consistency, seen, isolation }),
   );
   const positions: Position[] = [];
