@@ -271,15 +271,6 @@ export function unknownTopic(call: RouteContext, topic = call.topic): Refusal {
   return refuse("unknown_topic_or_partition", detail);
 }
 
-/** Partitions of path or query, each once. */
-export function askedPartitions(
-  pathPartition: number,
-  asked: readonly number[] | undefined,
-): readonly number[] {
-  if (pathPartition >= 0) return [pathPartition];
-  return asked === undefined ? [] : [...new Set(asked)];
-}
-
 export function tooManyToTail(count: number): Refusal | null {
   if (count <= limits.tailPartitionsMax) return null;
   const { tailPartitionsMax } = limits;

@@ -16,18 +16,13 @@ import { ReadAnswer, type ReadRequest } from "./read-answer.ts";
 import { placeOfBefore, readBackwards } from "./read-backwards.ts";
 import { readRawValue } from "./raw-value.ts";
 import { readBatches, wantsBatches } from "./record-batches.ts";
-import {
-  askedPartitions,
-  readFields,
-  resolveStart,
-  unknownTopic,
-  type Start,
-} from "./positions.ts";
+import { readFields, resolveStart, unknownTopic, type Start } from "./positions.ts";
 import { filterOf } from "./record-filter.ts";
 import { respond } from "./response-headers.ts";
 import { route, type Answer, type Fields, type Route } from "./route.ts";
 import { streamed } from "./streamed.ts";
 import { shownAs } from "./record-text.ts";
+import { partitionsOf } from "./whole-topic.ts";
 
 const pageFields = {
   ...readFields,
@@ -159,7 +154,7 @@ function read(call: ReadCall, consistency: ReadCall["consistency"]): Answering {
   if (conflict !== null) return call.refuse(conflict);
   const filter = filterOf(call);
   if (filter !== null && "ok" in filter) return call.refuse(filter);
-  const partitions = askedPartitions(call.partition, query.partition);
+  const partitions = partitionsOf(call);
   const otherwise = "earliest";
   const { seen, isolation } = call;
   const place = query.before === undefined ? query : placeOfBefore(query.before);

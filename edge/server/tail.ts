@@ -10,20 +10,14 @@ import { withCommentsIfImpatient } from "./impatient-readers.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { readCursor } from "../../src/records/cursor.ts";
-import {
-  askedPartitions,
-  readFields,
-  resolveStart,
-  tooManyToTail,
-  unknownTopic,
-} from "./positions.ts";
+import { readFields, resolveStart, tooManyToTail, unknownTopic } from "./positions.ts";
 import { filterOf } from "./record-filter.ts";
 import { route, type Fields, type Route } from "./route.ts";
 import { followingConsistency } from "./session.ts";
 import { TailConnection, type TailLine, type TailStart } from "./tail-connection.ts";
 import type { TailEnd } from "./tail-reader.ts";
 import { whileAllowed } from "./while-allowed.ts";
-import { partitionsRead } from "./whole-topic.ts";
+import { partitionsOf, partitionsRead } from "./whole-topic.ts";
 import { shownAs } from "./record-text.ts";
 
 export const tailHeaders = {
@@ -86,7 +80,7 @@ async function handleTail(call: TailCall): Promise<HttpAnswer> {
   const start = await resolveStart(services, {
     view,
     query: lastEventId === undefined ? call.query : { cursor: lastEventId },
-    partitions: askedPartitions(-1, call.query.partition),
+    partitions: partitionsOf(call),
     otherwise: "latest",
     filter,
     consistency: await followingConsistency(call, [

@@ -21,9 +21,9 @@ interface ReadQuery {
   readonly waitMs?: number;
 }
 
-/** Those that are asked for by path or query; none: all, or the cursor's. */
+/** Those that are asked for by path or query, each once; none: all, or the cursor's. */
 export function partitionsOf({ partition, query }: RouteContext): readonly number[] {
-  return partition >= 0 ? [partition] : ((query as ReadQuery).partition ?? []);
+  return partition >= 0 ? [partition] : [...new Set((query as ReadQuery).partition)];
 }
 
 /** By path, query or cursor; none: all. */
