@@ -41,7 +41,7 @@ import { takeObjectTurn, objectsIn, weighObjects } from "./object-turn.ts";
 import { problemOf, worstOf } from "./problem.ts";
 import { correctedCommand, rawRecord } from "./raw-record.ts";
 import { countExpired, receiptText, setIdempotencyHeaders, timestampOf } from "./receipts.ts";
-import { writeBatches, type BatchesPlan } from "./record-batches.ts";
+import { writeBatches } from "./record-batches.ts";
 import { parseRecords, type RecordsInput } from "./record-json.ts";
 import { topicForWrite } from "./topic-for-write.ts";
 import { carryTrace, produce, traceField } from "./traces.ts";
@@ -182,7 +182,11 @@ export const writeRoutes: readonly Route[] = [
 function handleWrite(call: WriteCall): Answering {
   const refused = contradiction(call);
   if (refused !== null) return call.refuse(refused);
-  if (call.mediaType === mediaTypes.batches) return writeBatches(call, batchesPlanOf(call));
+  if (call.mediaType === mediaTypes.batches)
+    return writeBatches(call, {
+      ...planOf(call),
+      idempotency: (view, body) => idempotencyOf(call, view, body),
+    });
   if (call.mediaType === mediaTypes.lines) return writeLines(call, planOf(call));
   const body = call.body();
   return body instanceof Promise
@@ -333,7 +337,7 @@ function ofLines({ query }: WriteCall): Refusal | null {
   return refuse("invalid_request", `receipts is for bodies of ${mediaTypes.lines}`);
 }
 
-/** What holds for every batch of a stream of lines; contradiction() has passed. */
+/** What holds for every batch of the request; contradiction() has passed. */
 export function planOf(call: WriteCall): LinePlan {
   const producer = producerOf(call);
   return {
@@ -341,14 +345,6 @@ export function planOf(call: WriteCall): LinePlan {
     receipts: call.query.receipts ?? "each",
     conditions: conditionsOf(call),
     producer: producer === undefined || "ok" in producer ? undefined : producer,
-  };
-}
-
-function batchesPlanOf(call: WriteCall): BatchesPlan {
-  return {
-    acks: acksOf[call.query.acks ?? "all"],
-    conditions: conditionsOf(call),
-    idempotency: (view, body) => idempotencyOf(call, view, body),
   };
 }
 
@@ -432,9 +428,8 @@ function buildAppends(
     const detail = `Cannot append ${sizes[large]} bytes to ${view.name}-${partition} as one batch: max.message.bytes is ${view.maxMessageBytes}; ${way}`;
     return refuse("message_too_large", detail, { members: { partition } });
   }
-  const conditions = conditionsOf(call);
-  const producer = producerOf(call);
-  const options = producer === undefined || "ok" in producer ? {} : { producer };
+  const { conditions, producer } = planOf(call);
+  const options = producer === undefined ? {} : { producer };
   return placed.appends.map(({ partition, records }, at) => {
     const batch = call.services.slabs.allocate(sizes[at]);
     buildBatch(batch.bytes, records, options);
