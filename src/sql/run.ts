@@ -11,19 +11,11 @@ import { sink, view, type OutputRecord } from "../dataflow/ports.ts";
 import type { ViewLayout } from "../streams/runtime/view-row.ts";
 import { castOf } from "./cast.ts";
 import type { PersistentQuery, StreamingQuery } from "./catalogue.ts";
-import { compileRow } from "./compile.ts";
 import { jsonTextWriter } from "./formats/json-values.ts";
-import { flowOf, type Wiring } from "./plan/flows.ts";
+import { flowOf, rowOf, type Wiring } from "./plan/flows.ts";
 import { rowTimeOf, topicWriter } from "./plan/records.ts";
 import { outputsOf, persistentResult, selectionOf, type Result } from "./plan/result.ts";
-import {
-  lastStepsOf,
-  scopeOf,
-  sourcesOf,
-  stepsOf,
-  type Environment,
-  type Step,
-} from "./plan/steps.ts";
+import { lastStepsOf, sourcesOf, stepsOf, type Environment, type Step } from "./plan/steps.ts";
 import type { Stored } from "./plan/storage.ts";
 import { layoutOf } from "./plan/view-layout.ts";
 import { sameType, type Row, type SqlType } from "./types.ts";
@@ -89,18 +81,23 @@ function projected(
   query: PersistentQuery,
   wiring: Wiring,
 ): Flow<Row> {
-  const { evaluate } = compileRow(
-    values.map(({ expression }) => expression),
-    scopeOf(step.slots, wiring.environment),
+  const [evaluateKey, evaluate] = [keys, values].map((each) =>
+    rowOf(expressionsOf(each), step, wiring),
   );
   const isInsert = query.role === "insert";
   const asKey = isInsert ? widening(keys, query.sink.keys) : undefined;
   const asValue = isInsert ? widening(values, query.sink.values) : undefined;
   const valueOf = (row: Row | undefined): Row | undefined =>
     row && (asValue ? asValue(evaluate(row)) : evaluate(row));
+  const keyOf = (key: Row | null, row: Row | undefined): Row | null => {
+    // A join takes away a key that is NULL in part, and the value lacks its columns.
+    const parts = key === null && keys.length > 1 && row ? evaluateKey(row) : undefined;
+    const whole = parts?.some((part) => part !== null) ? parts : key;
+    return asKey && whole ? asKey(whole) : whole;
+  };
   return map<Row, Row>(flowOf(step, wiring), ({ key, before, after, time, window }, send) =>
     send({
-      key: asKey && key !== null ? asKey(key as Row) : key,
+      key: keyOf(key as Row | null, after),
       // Nothing behind this reads it: it only tells that there was a row.
       before,
       after: valueOf(after),
@@ -110,6 +107,8 @@ function projected(
     }),
   );
 }
+
+const expressionsOf = (outputs: Result["keys"]) => outputs.map(({ expression }) => expression);
 
 type Typed = readonly { readonly type: SqlType }[];
 
@@ -175,10 +174,7 @@ export function transientGraph(query: StreamingQuery, given: Environment = {}): 
     environment: wiring.environment,
     dialect: "ksql",
   });
-  const { evaluate } = compileRow(
-    outputs.map(({ expression }) => expression),
-    scopeOf(step.slots, wiring.environment),
-  );
+  const evaluate = rowOf(expressionsOf(outputs), step, wiring);
   const [keyText, rowText] = [step.key, outputs].map(jsonWriter);
   const rows = mapValues(flowOf(step, { ...wiring, refiltered: volatileStepsOf(step) }), evaluate);
   const isTable = step.yields === "table";

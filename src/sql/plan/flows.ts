@@ -62,7 +62,7 @@ export function flowOf(step: Step, wiring: Wiring): Flow<Row> {
   }
 }
 
-function rowOf(
+export function rowOf(
   expressions: readonly Expression[],
   over: Step,
   { environment }: Wiring,

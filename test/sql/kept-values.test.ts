@@ -1,0 +1,30 @@
+// A value comes out of a query as it went in, or the statement is refused.
+
+import { expect, test } from "bun:test";
+import { Sandbox } from "../../src/sql/sandbox.ts";
+
+const topic = (name: string, more = "format='JSON'"): string =>
+  `WITH (kafka_topic='${name}', partitions=1, ${more})`;
+
+async function after(script: string): Promise<Sandbox> {
+  const sandbox = new Sandbox({ settings: { "auto.offset.reset": "earliest" } });
+  await sandbox.run(`CREATE STREAM s (a INT, b INT, v INT) ${topic("s")}; ${script}`);
+  return sandbox;
+}
+
+const outOf = async (sandbox: Sandbox): Promise<string[]> =>
+  (await sandbox.push("SELECT * FROM out EMIT CHANGES")).map(({ json }) => json);
+
+test.each([
+  ["TABLE t (a INT PRIMARY KEY, b INT PRIMARY KEY, w INT)", "s LEFT JOIN t"],
+  ["STREAM t (a INT, b INT, w INT)", "s LEFT JOIN t WITHIN 1 HOUR"],
+  ["STREAM t (a INT, b INT, w INT)", "t RIGHT JOIN s WITHIN 1 HOUR"],
+])("a key that is NULL in part keeps its other parts: %s, %s", async (other, join) => {
+  const sandbox = await after(`
+    CREATE ${other} ${topic("t")};
+    CREATE STREAM out AS SELECT s.a, s.b, v, w FROM ${join} ON s.a = t.a AND s.b = t.b;
+    INSERT INTO t VALUES (1, NULL, 9);
+    INSERT INTO s VALUES (1, NULL, 3), (NULL, NULL, 4);`);
+  expect(await outOf(sandbox)).toEqual(["[1,null,3,null]", "[null,null,4,null]"]);
+  expect(sandbox.read("OUT")[1].key).toBeNull();
+});
