@@ -44,7 +44,10 @@ export function persistentGraph(query: PersistentQuery, given: Environment = {})
   const rows = timed(projected(result, query, wiring), query, wiring);
   const flow = result.step.yields === "table" ? emit(rows) : rows;
   if (target.topic !== undefined && query.role !== "keep")
-    sink(flow, topicWriter(target as Stored));
+    sink(
+      target.kind === "table" && target.keys.length === 1 ? keyed(flow) : flow,
+      topicWriter(target as Stored),
+    );
   const layouts = new Map<string, ViewLayout>();
   if (target.view !== undefined) {
     view(flow, {
@@ -56,6 +59,10 @@ export function persistentGraph(query: PersistentQuery, given: Environment = {})
   }
   return { graph: wiring.graph, from: startsOf(query, result.step), layouts };
 }
+
+/** Without the NULL group of a subquery: a compacted topic takes no record without a key, and Protobuf would make it 0. */
+const keyed = (table: Flow<Row>): Flow<Row> =>
+  map<Row, Row>(table, (change, send) => (change.key as Row)[0] !== null && send(change));
 
 /** The last steps, if one of them may judge a row otherwise than it did when the row came. */
 function volatileStepsOf(top: Step): Step[] {

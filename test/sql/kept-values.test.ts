@@ -28,3 +28,11 @@ test.each([
   expect(await outOf(sandbox)).toEqual(["[1,null,3,null]", "[null,null,4,null]"]);
   expect(sandbox.read("OUT")[1].key).toBeNull();
 });
+
+test.each(["JSON", "PROTOBUF"])("a subquery's NULL group gives no %s record", async (format) => {
+  const sandbox = await after(`
+    CREATE TABLE out WITH (format='${format}') AS SELECT * FROM (SELECT a, SUM(v) AS n FROM s GROUP BY a);
+    INSERT INTO s VALUES (0, 0, 1), (NULL, 0, 2);`);
+  expect(await outOf(sandbox)).toEqual(["[0,1]"]);
+  expect([sandbox.read("OUT").length, sandbox.views.get("OUT")!.size]).toEqual([1, 2]);
+});
