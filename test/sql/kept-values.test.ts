@@ -36,3 +36,10 @@ test.each(["JSON", "PROTOBUF"])("a subquery's NULL group gives no %s record", as
   expect(await outOf(sandbox)).toEqual(["[0,1]"]);
   expect([sandbox.read("OUT").length, sandbox.views.get("OUT")!.size]).toEqual([1, 2]);
 });
+
+test("a name with a dot is read from the Avro field that it was written to", async () => {
+  const sandbox = await after(`
+    CREATE STREAM out ("a.b" INT, c ARRAY<STRUCT<"X.Y" INT>>) ${topic("out", "value_format='AVRO'")};
+    INSERT INTO out VALUES (1, ARRAY[STRUCT("X.Y" := 2)]);`);
+  expect(await outOf(sandbox)).toEqual(['[1,[{"X.Y":2}]]']);
+});

@@ -11,7 +11,15 @@ import { Mismatch } from "../../registry/codec.ts";
 import { parseExact } from "../../registry/exact-json.ts";
 import { InvalidSchema, type SchemaSource } from "../../registry/format.ts";
 import { fail, SqlError, type SqlCode } from "../errors.ts";
-import { structOf, typesIn, type Column, type Row, type SqlType, type Value } from "../types.ts";
+import {
+  structOf,
+  typesIn,
+  typeText,
+  type Column,
+  type Row,
+  type SqlType,
+  type Value,
+} from "../types.ts";
 import { avro } from "./avro.ts";
 import { delimited } from "./delimited.ts";
 import { jsonSchema } from "./json-schema.ts";
@@ -158,7 +166,7 @@ export function inferColumns(
     "Cannot read the schema",
     () => language.shapeOf(source, spec.fullSchemaName).type,
   );
-  const type = found && (spec.keepsCase ? found : upperCased(found));
+  const type = found && (spec.keepsCase ? found : renamed(found, (name) => name.toUpperCase()));
   if (type !== undefined && isUnwrapped(spec))
     return [{ name: spec.isKey ? "ROWKEY" : "ROWVAL", type }];
   if (type !== undefined && type.kind !== "STRUCT")
@@ -171,12 +179,12 @@ export function inferColumns(
   return [...type.fields];
 }
 
-function upperCased(type: SqlType): SqlType {
-  if (type.kind === "ARRAY") return { ...type, item: upperCased(type.item) };
-  if (type.kind === "MAP") return { ...type, value: upperCased(type.value) };
+function renamed(type: SqlType, rename: (name: string) => string): SqlType {
+  if (type.kind === "ARRAY") return { ...type, item: renamed(type.item, rename) };
+  if (type.kind === "MAP") return { ...type, value: renamed(type.value, rename) };
   if (type.kind !== "STRUCT") return type;
   return structOf(
-    type.fields.map((field) => ({ name: field.name.toUpperCase(), type: upperCased(field.type) })),
+    type.fields.map((field) => ({ name: rename(field.name), type: renamed(field.type, rename) })),
   );
 }
 
@@ -277,10 +285,11 @@ function schemaCodec(language: Language, source: SchemaSource, spec: FormatSpec)
     source,
     spec.schema?.source === source ? spec.fullSchemaName : undefined,
   );
-  const [read, write] = [
-    jsonTextReader(type, (json) => toPlain(shape, json)),
-    jsonTextWriter(type),
-  ];
+  // A dot is written as "_". Only schemas from other registries have one in a name.
+  const isDotless = language === avro && !typeText(shape.type ?? null).includes(".");
+  const written = isDotless ? renamed(type, (name) => name.replaceAll(".", "_")) : type;
+  const read = jsonTextReader(written, (json) => toPlain(shape, json));
+  const write = jsonTextWriter(type);
   return {
     read: (bytes) => read(codec.decode(bytes)),
     write(value) {
