@@ -113,7 +113,9 @@ function blanksIn(node: Expression, type: SqlType): [Expression, SqlType][] {
   if (node.kind === "struct" && type.kind === "STRUCT")
     return node.fields.flatMap(({ name, value }) => {
       const field = type.fields.find((one) => one.name === name);
-      return field ? blanksIn(value, field.type) : [];
+      // A conversion would drop its value.
+      if (!field) fail("unknown_column", `${typeText(type)} has no field ${name}`);
+      return blanksIn(value, field.type);
     });
   return node.kind === "null" ? [[node, type]] : [];
 }

@@ -43,3 +43,11 @@ test("a name with a dot is read from the Avro field that it was written to", asy
     INSERT INTO out VALUES (1, ARRAY[STRUCT("X.Y" := 2)]);`);
   expect(await outOf(sandbox)).toEqual(['[1,[{"X.Y":2}]]']);
 });
+
+test("INSERT refuses a field that the struct does not have", async () => {
+  const sandbox = await after(`CREATE STREAM out (c STRUCT<"city" STRING>) ${topic("out")};`);
+  for (const value of ["STRUCT(city := 'Faro')", "?"])
+    await expect(
+      sandbox.run(`INSERT INTO out VALUES (${value})`, [{ city: "Faro" }]),
+    ).rejects.toThrow("has no field CITY");
+});
