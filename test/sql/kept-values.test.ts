@@ -51,3 +51,12 @@ test("INSERT refuses a field that the struct does not have", async () => {
       sandbox.run(`INSERT INTO out VALUES (${value})`, [{ city: "Faro" }]),
     ).rejects.toThrow("has no field CITY");
 });
+
+const sumOf = (list: string): string =>
+  `CREATE OR REPLACE VIEW out AS SELECT SUM(x) AS n FROM (SELECT ${list} FROM t);`;
+
+test("a replacement cannot move a name that an aggregate of a table uses", async () => {
+  const sandbox = await after(`CREATE TABLE t (k INT PRIMARY KEY, a INT, b INT) ${topic("t")};`);
+  await sandbox.run(sumOf("a AS x, b AS y").repeat(2));
+  await expect(sandbox.run(sumOf("a AS y, b AS x"))).rejects.toThrow("drop it first");
+});

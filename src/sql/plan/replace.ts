@@ -103,7 +103,8 @@ function stateOf(top: Step): unknown[] {
     if (step.kind !== "join" && step.kind !== "aggregate" && step.kind !== "rekey") return [];
     // A join stores its inputs' rows, and an aggregate of a table must take back exactly what it once added.
     const isBound = step.kind === "join" || step.input.yields === "table";
-    const inputs = isBound ? inputsOf(step).flatMap(stepsOf).map(describeStep) : [];
-    return [describeStep(step), step.kind === "rekey" ? [] : step.slots, inputs];
+    const inputs = isBound ? inputsOf(step).flatMap(stepsOf) : [];
+    const made = inputs.map((each) => [describeStep(each), each.kind === "project" && each.slots]);
+    return [describeStep(step), step.kind === "rekey" ? [] : step.slots, made];
   });
 }
