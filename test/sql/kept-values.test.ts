@@ -60,3 +60,11 @@ test("a replacement cannot move a name that an aggregate of a table uses", async
   await sandbox.run(sumOf("a AS x, b AS y").repeat(2));
   await expect(sandbox.run(sumOf("a AS y, b AS x"))).rejects.toThrow("drop it first");
 });
+
+const windowed = (name: string, size: string): string =>
+  `CREATE STREAM ${name} (k INT KEY, v INT) ${topic(name, `format='JSON', window_type='TUMBLING', window_size='${size}'`)};`;
+
+test("INSERT refuses windows of another size, whose end no record holds", async () => {
+  const sandbox = await after(windowed("x", "1 HOUR") + windowed("y", "1 DAY"));
+  await expect(sandbox.run("INSERT INTO y SELECT * FROM x")).rejects.toThrow("size");
+});

@@ -253,8 +253,8 @@ export async function insertSelect(
   const { step, keys, values } = resultOf(statement.query, "ksql", context);
   if (step.yields !== "stream")
     fail("invalid_statement", `This SELECT gives a table, but ${name} is a stream`);
-  if (step.window?.kind !== sink.window?.kind)
-    fail("invalid_statement", `This SELECT and ${name} must have the same kind of window`);
+  if (step.window?.kind !== sink.window?.kind || step.window?.sizeMs !== sink.window?.sizeMs)
+    fail("invalid_statement", `This SELECT and ${name} need one kind and size of window`);
   if (!fits(keys, sink.keys) || !fits(values, sink.values))
     fail(
       "type_mismatch",
