@@ -68,3 +68,13 @@ test("INSERT refuses windows of another size, whose end no record holds", async 
   const sandbox = await after(windowed("x", "1 HOUR") + windowed("y", "1 DAY"));
   await expect(sandbox.run("INSERT INTO y SELECT * FROM x")).rejects.toThrow("size");
 });
+
+test("who follows an outer join of windows gets the bounds from either side", async () => {
+  const hourly = "SELECT a, COUNT(*) AS n FROM s WINDOW TUMBLING (SIZE 1 HOUR)";
+  const sandbox = await after(`
+    CREATE TABLE x AS ${hourly} WHERE b = 1 GROUP BY a;
+    CREATE TABLE y AS ${hourly} GROUP BY a;
+    CREATE VIEW out AS SELECT y.a, y.n FROM x RIGHT JOIN y ON x.a = y.a;
+    INSERT INTO s VALUES (7, 2, 0);`);
+  expect(await outOf(sandbox)).toEqual(["[7,0,3600000,1]"]);
+});

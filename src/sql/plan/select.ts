@@ -233,11 +233,12 @@ function recomputed(view: Source, alias: string, context: Context): Input {
     named: new Map(),
     dialect: "standard",
   });
+  const held = step.slots.map(({ expression }) => expression);
   const bounds = windowBounds.flatMap((name) => {
-    const slot = step.slots.find(
-      ({ expression }) => expression.kind === "column" && expression.name === name,
-    );
-    return step.window && slot ? [{ ...slot, name, starred: true }] : [];
+    const args = held.filter((each) => each.kind === "column" && each.name === name);
+    // Either side of an outer join may be missing.
+    const expression: Expression = args[1] ? { kind: "call", name: "COALESCE", args } : args[0];
+    return step.window && expression ? [{ expression, type: BIGINT, name, starred: true }] : [];
   });
   const own = (columns: readonly Column[]): Output[] =>
     columns.flatMap(({ name }) => outputs.filter((output) => output.name === name));
