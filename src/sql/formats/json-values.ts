@@ -32,7 +32,7 @@ export class ByType {
   }
 }
 
-/** Of parsed JSON, with numbers as they are, as bigints, or as exact-json.ts has them. Throws SqlError (invalid_value). */
+/** Of parsed JSON, with numbers as they are or as exact-json.ts has them. Throws SqlError (invalid_value). */
 export const jsonReader = (type: SqlType): Reader => readerOf(type, { isRaised: false });
 
 /**
@@ -153,9 +153,7 @@ function memberOf(json: Record<string, unknown>, name: string): unknown {
 }
 
 function numeralOf(json: unknown): string | undefined {
-  return typeof json === "string" || typeof json === "bigint"
-    ? String(json)
-    : (digitsOf(json) ?? undefined);
+  return typeof json === "string" ? json : (digitsOf(json) ?? undefined);
 }
 
 /** A number's fraction is cut off; a string's is refused. */
@@ -186,7 +184,7 @@ function time(json: unknown, kind: SqlType["kind"]): number | undefined {
 
 function asText(json: unknown): string {
   if (json instanceof ByType) return asText(json.as());
-  if (typeof json === "string" || typeof json === "bigint") return String(json);
+  if (typeof json === "string") return json;
   return Array.isArray(json) ? `[${json.map(asText).join(", ")}]` : JSON.stringify(json);
 }
 
@@ -194,7 +192,7 @@ function asText(json: unknown): string {
 function kindOf(json: unknown): string {
   if (Array.isArray(json)) return "an array";
   if (isJsonObject(json)) return "an object";
-  return typeof json === "object" || typeof json === "bigint" ? "a number" : `a ${typeof json}`;
+  return typeof json === "object" ? "a number" : `a ${typeof json}`;
 }
 
 /** What writes values of a type as JSON text. NaN and the infinities are strings. */

@@ -2,7 +2,6 @@
 //
 // Promise: a parameter becomes a literal in the tree and is never read as text, so no value can change a statement.
 
-import { Buffer } from "node:buffer";
 import type { Catalogue } from "../catalogue.ts";
 import { fail } from "../errors.ts";
 import { textLengthMax } from "../lexer.ts";
@@ -11,7 +10,7 @@ import { printExpression } from "../printer.ts";
 import type { Expression, TypeSyntax } from "../syntax.ts";
 import { typeText } from "../types.ts";
 
-/** A list for `?` and `$1`, an object for `:name`. JSON values, bigints, bytes and Dates; an object is a STRUCT. */
+/** A list for `?` and `$1`, an object for `:name`. JSON values and bigints; an object is a STRUCT. */
 export type Parameters = readonly unknown[] | Readonly<Record<string, unknown>>;
 
 interface Bindings {
@@ -74,18 +73,6 @@ function literalOf(value: unknown, depth: number): Expression {
   if (typeof value === "boolean") return { kind: "boolean", value };
   if (typeof value === "string") return { kind: "string", value };
   if (typeof value === "number" || typeof value === "bigint") return numberOf(value);
-  if (value instanceof Date)
-    return {
-      kind: "cast",
-      operand: literalOf(value.toISOString(), depth),
-      type: { kind: "named", name: "TIMESTAMP" },
-    };
-  if (value instanceof Uint8Array) {
-    const args = [Buffer.from(value).toString("base64"), "base64"].map((each) =>
-      literalOf(each, depth),
-    );
-    return { kind: "call", name: "TO_BYTES", args };
-  }
   if (Array.isArray(value))
     return { kind: "array", items: value.map((item) => literalOf(item, depth + 1)) };
   const fields = Object.entries(value).map(([name, field]) => ({
