@@ -9,7 +9,7 @@
 import { Fault, stoppingFault } from "../errors.ts";
 import type { ViewTable } from "../views/table.ts";
 import type { Timer, World } from "../world.ts";
-import { typeOfColumn, valueOfCell, type Cell } from "./cells.ts";
+import { valueOfCell, type Cell } from "./cells.ts";
 import { compileCondition } from "./compile.ts";
 import { fail } from "./errors.ts";
 import { builtIn } from "./functions/catalogue.ts";
@@ -17,7 +17,7 @@ import { parseExpression, parseOrderings } from "./parser.ts";
 import { answer, answerBytesMax, type Answer, type Question } from "./pull/answer.ts";
 import { Child, tooSlow } from "./pull/child.ts";
 import { cellCharsMaxOf, isLight } from "./pull/cost.ts";
-import { Frame, jsonColumn } from "./pull/frame.ts";
+import { Frame, jsonColumn, viewInput } from "./pull/frame.ts";
 import { glanceRowsMax, Scanner, TooMuch } from "./pull/scan.ts";
 import type { Query } from "./syntax.ts";
 import { nodesOf } from "./walk.ts";
@@ -247,12 +247,7 @@ export function rowFilter(
       "The condition of a tail must be short and without functions: a push query takes any",
     );
   const frame = new Frame(undefined);
-  const columns = table.columns.map((column) => ({
-    name: column.name,
-    type: typeOfColumn(column),
-    isKey: column.key,
-  }));
-  frame.add({ alias: table.name.toUpperCase(), columns, origin: { table: table as ViewTable } });
+  frame.add(viewInput(table as ViewTable, table.name.toUpperCase()));
   const passes = compileCondition(condition, {
     slotOf: (node) => (node.kind === "column" ? frame.slotOf(node) : undefined),
   });

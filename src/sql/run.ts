@@ -11,7 +11,7 @@ import { sink, view, type OutputRecord } from "../dataflow/ports.ts";
 import type { ViewLayout } from "../streams/runtime/view-row.ts";
 import { castOf } from "./cast.ts";
 import type { PersistentQuery, StreamingQuery } from "./catalogue.ts";
-import { jsonTextWriter } from "./formats/json-values.ts";
+import { jsonRowWriter } from "./formats/json-values.ts";
 import { flowOf, rowOf, type Wiring } from "./plan/flows.ts";
 import { rowTimeOf, topicWriter } from "./plan/records.ts";
 import { outputsOf, persistentResult, selectionOf, type Result } from "./plan/result.ts";
@@ -182,7 +182,7 @@ export function transientGraph(query: StreamingQuery, given: Environment = {}): 
     dialect: "ksql",
   });
   const evaluate = rowOf(expressionsOf(outputs), step, wiring);
-  const [keyText, rowText] = [step.key, outputs].map(jsonWriter);
+  const [keyText, rowText] = [step.key, outputs].map(jsonRowWriter);
   const rows = mapValues(flowOf(step, { ...wiring, refiltered: volatileStepsOf(step) }), evaluate);
   const isTable = step.yields === "table";
   const places = outputs.map((output) =>
@@ -213,9 +213,4 @@ export function transientGraph(query: StreamingQuery, given: Environment = {}): 
     }),
   });
   return { graph: wiring.graph, from: startsOf(query, step), layouts: new Map() };
-}
-
-function jsonWriter(columns: Typed): (row: Row) => string {
-  const writers = columns.map(({ type }) => jsonTextWriter(type));
-  return (row) => `[${writers.map((write, at) => write(row[at])).join(",")}]`;
 }

@@ -201,6 +201,12 @@ export function jsonTextWriter(type: SqlType): (value: Value) => string {
   return (value) => (value === null ? "null" : write(value));
 }
 
+/** What writes a row as a JSON array. */
+export function jsonRowWriter(columns: readonly { type: SqlType }[]): (row: List) => string {
+  const writers = columns.map(({ type }) => jsonTextWriter(type));
+  return (row) => `[${writers.map((write, at) => write(row[at])).join()}]`;
+}
+
 function presentWriter(type: SqlType): (value: never) => string {
   switch (type.kind) {
     case "STRING":

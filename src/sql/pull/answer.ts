@@ -3,7 +3,7 @@
 import type { SqlRow } from "../../journal/sqlite.ts";
 import type { ViewTable } from "../../views/table.ts";
 import { fail } from "../errors.ts";
-import { jsonTextWriter } from "../formats/json-values.ts";
+import { jsonRowWriter } from "../formats/json-values.ts";
 import type { Functions } from "../functions/catalogue.ts";
 import type { Query } from "../syntax.ts";
 import type { Row } from "../types.ts";
@@ -80,10 +80,10 @@ export function answer(question: Question, { functions, scan, tick }: Means): An
 
 /** A text may be far longer than its values, for each STRUCT repeats the names of its fields. */
 function* piecesOf(selection: ReturnType<typeof select>, tick: () => void): Generator<Row> {
-  const writers = selection.columns.map(({ type }) => jsonTextWriter(type));
+  const write = jsonRowWriter(selection.columns);
   let piece = "";
   for (const row of selection.rows()) {
-    piece += `${piece && "\n"}[${writers.map((write, at) => write(row[at])).join()}]`;
+    piece += `${piece && "\n"}${write(row)}`;
     if (piece.length < pieceChars) continue;
     tick();
     yield [piece];

@@ -3,6 +3,7 @@
 // A column gets a slot of the row when an expression first names it, so only such columns are read.
 
 import type { ViewTable } from "../../views/table.ts";
+import { typeOfColumn } from "../cells.ts";
 import type { Slot } from "../compile.ts";
 import { fail } from "../errors.ts";
 import { printExpression, printName } from "../printer.ts";
@@ -29,6 +30,12 @@ export interface Input {
   /** The slots of the columns that are named, by their places. */
   readonly slots: Map<number, number>;
 }
+
+export const viewInput = (table: ViewTable, alias: string): Omit<Input, "slots"> => ({
+  alias,
+  columns: table.columns.map((of) => ({ name: of.name, type: typeOfColumn(of), isKey: of.key })),
+  origin: { table },
+});
 
 export interface Found {
   readonly input: Input;

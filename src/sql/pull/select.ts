@@ -3,7 +3,6 @@
 
 import type { SqlRow } from "../../journal/sqlite.ts";
 import type { ViewTable } from "../../views/table.ts";
-import { typeOfColumn } from "../cells.ts";
 import { compileCondition, compileRow, typeOf, type Scope, type Slot } from "../compile.ts";
 import { fail, type SqlError } from "../errors.ts";
 import type { Functions } from "../functions/catalogue.ts";
@@ -19,7 +18,7 @@ import type {
 import { STRING, typeText, type Row } from "../types.ts";
 import { nodesOf, rewrite } from "../walk.ts";
 import { sortsAsCells } from "./bounds.ts";
-import { Frame, type Input, type Selection } from "./frame.ts";
+import { Frame, viewInput, type Input, type Selection } from "./frame.ts";
 import { rowsOf } from "./from.ts";
 import { Groups, isAggregate, rowIdentity } from "./groups.ts";
 import { firstInOrder, nullsFirst, rowOrder } from "./order.ts";
@@ -162,12 +161,7 @@ function inputOf(
   const table =
     context.tables.find((one) => one.name.toLowerCase() === name.toLowerCase()) ??
     fail("unknown_source", `${printName(name)} is not a view that this query can read`);
-  const columns = table.columns.map((column) => ({
-    name: column.name,
-    type: typeOfColumn(column),
-    isKey: column.key,
-  }));
-  return { alias, columns, origin: { table } };
+  return viewInput(table, alias);
 }
 
 function scopeOf(frame: Frame, context: Context, slotOf: Scope["slotOf"]): Scope {
