@@ -47,9 +47,9 @@ test("a name with a dot is read from the Avro field that it was written to", asy
 test("INSERT refuses a field that the struct does not have", async () => {
   const sandbox = await after(`CREATE STREAM out (c STRUCT<"city" STRING>) ${topic("out")};`);
   for (const value of ["STRUCT(city := 'Faro')", "?"])
-    await expect(
-      sandbox.run(`INSERT INTO out VALUES (${value})`, [{ city: "Faro" }]),
-    ).rejects.toThrow("has no field CITY");
+    expect(
+      await sandbox.run(`INSERT INTO out VALUES (${value})`, [{ city: "Faro" }]).catch(String),
+    ).toContain("has no field CITY");
 });
 
 const sumOf = (list: string): string =>
@@ -58,7 +58,7 @@ const sumOf = (list: string): string =>
 test("a replacement cannot move a name that an aggregate of a table uses", async () => {
   const sandbox = await after(`CREATE TABLE t (k INT PRIMARY KEY, a INT, b INT) ${topic("t")};`);
   await sandbox.run(sumOf("a AS x, b AS y").repeat(2));
-  await expect(sandbox.run(sumOf("a AS y, b AS x"))).rejects.toThrow("drop it first");
+  expect(await sandbox.run(sumOf("a AS y, b AS x")).catch(String)).toContain("drop it first");
 });
 
 const windowed = (name: string, size: string): string =>
@@ -66,7 +66,7 @@ const windowed = (name: string, size: string): string =>
 
 test("INSERT refuses windows of another size, whose end no record holds", async () => {
   const sandbox = await after(windowed("x", "1 HOUR") + windowed("y", "1 DAY"));
-  await expect(sandbox.run("INSERT INTO y SELECT * FROM x")).rejects.toThrow("size");
+  expect(await sandbox.run("INSERT INTO y SELECT * FROM x").catch(String)).toContain("size");
 });
 
 test("who follows an outer join of windows gets the bounds from either side", async () => {
