@@ -1,6 +1,7 @@
 // What needs the location alone: finding a backup, verifying, pruning.
 
 import { Fault } from "../errors.ts";
+import { pastFailures } from "../tier/object-store.ts";
 import { damageOf, type Archive } from "./archive.ts";
 import { manifestKey, objectKey, objectsOf, type Manifest } from "./manifest.ts";
 import { inLanes } from "./tries.ts";
@@ -84,7 +85,9 @@ export async function prune(
   if (!isDryRun) {
     // Manifests first: no backup is ever listed without its objects.
     for (const number of older) await archive.delete(manifestKey(number));
-    await inLanes(dead, ({ key }) => archive.delete(key));
+    await pastFailures((passOver) =>
+      inLanes(dead, ({ key }) => archive.delete(key).catch(passOver)),
+    );
   }
   return { backups: older.length, objects: dead.length };
 }

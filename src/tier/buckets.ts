@@ -13,7 +13,8 @@ import type { TierObject } from "../partition/tier-manifest.ts";
 import { Claim, tokenBytes } from "./claim.ts";
 import { decodeIndex, encodeIndex, objectName, parseKey } from "./object-format.ts";
 import type { IndexedBlock, ObjectContent, ObjectOrigin } from "./object-format.ts";
-import { pagesOf, type ByteRange, type ObjectStore } from "./object-store.ts";
+import { pagesOf, pastFailures } from "./object-store.ts";
+import type { ByteRange, ObjectStore, PassOver } from "./object-store.ts";
 
 /** A read ends before the call of the node that asked for it does. An upload of 16 MiB needs 140 KB/s. */
 const timeoutsMs = {
@@ -159,7 +160,9 @@ export class Buckets {
   sweep(id: string, isDead: IsDead): Promise<boolean> {
     const prefix = this.#prefixOf(id);
     return this.#sweeps.run(async () => {
-      const swept = this.regions.map((region) => this.#sweep({ region, prefix }, isDead));
+      const swept = this.regions.map((region) =>
+        pastFailures((passOver) => this.#sweep({ region, prefix }, isDead, passOver)),
+      );
       await Promise.allSettled(swept);
       return !(await Promise.all(swept)).includes(false);
     });
@@ -211,7 +214,7 @@ export class Buckets {
     );
   }
 
-  async #sweep({ region, prefix }: Listing, isDead: IsDead): Promise<boolean> {
+  async #sweep({ region, prefix }: Listing, isDead: IsDead, passOver: PassOver): Promise<boolean> {
     const isSole = (): boolean => this.#claims.get(region)!.isSole;
     if (!isSole()) return false;
     let judged = "";
@@ -221,7 +224,7 @@ export class Buckets {
         let own = keysAmong(listed, stem);
         if (origin === null || own.length === 0 || stem === judged) continue;
         judged = stem;
-        const dies = () => isDead({ ...origin, region, isWhole: own.length === 2 });
+        const dies = () => isDead({ ...origin, region, isWhole: own.length === 2 }).catch(passOver);
         if (own.length === 1) {
           if (!(await dies())) continue;
           // Half an object goes unread, and the other half may be on any other page.
@@ -232,12 +235,16 @@ export class Buckets {
         // A power cut must not bring back a manifest that names it.
         await this.#parts.journal.sync();
         if (!isSole()) return false;
-        for (const key of own)
-          await this.#request({ action: "delete", region, key }, (store, signal) =>
-            store.delete(key, signal),
-          );
+        await this.#delete(region, own).catch(passOver);
       }
     return true;
+  }
+
+  async #delete(region: string, keys: readonly string[]): Promise<void> {
+    for (const key of keys)
+      await this.#request({ action: "delete", region, key }, (store, signal) =>
+        store.delete(key, signal),
+      );
   }
 
   /** Only keys with the prefix, whatever the store lists. They may repeat, and have any order. */

@@ -59,3 +59,21 @@ export async function* pagesOf(
   }
   throw new Fault("tier_unavailable", `Cannot list ${name}: it is too long, or does not end`);
 }
+
+/** With more it is the store that fails, or its key may only read. */
+const failuresMax = 10;
+
+/** For work on many objects, in which a locked one must not keep all behind it. `passOver` is for catch(): it takes a few
+ *  tier_unavailable, the first of which is thrown in the end. */
+export async function pastFailures<T>(work: (passOver: PassOver) => Promise<T>): Promise<T> {
+  const failures: Fault[] = [];
+  const done = await work((thrown) => {
+    if (!(thrown instanceof Fault) || thrown.code !== "tier_unavailable") throw thrown;
+    if (failures.push(thrown) >= failuresMax) throw failures[0];
+    return false;
+  });
+  if (failures.length > 0) throw failures[0];
+  return done;
+}
+
+export type PassOver = (thrown: unknown) => false;

@@ -51,3 +51,15 @@ test("findBackup() says how to take the one before", async () => {
   const until = Date.parse(refusal.split("--until ")[1]);
   expect(await findBackup(archive, until)).toMatchObject({ number: 2 });
 });
+
+test("prune() goes on behind an object that cannot be deleted, and then names it", async () => {
+  const archive = archiveOf("y");
+  const left = new Set("abcdefghijklmnop");
+  archive.objects = async () => Array.from(left, (key) => ({ key, number: 1 }));
+  archive.delete = async (key) => {
+    if (key === "a") throw new Fault("tier_unavailable", "a is locked");
+    left.delete(key);
+  };
+  expect(await prune(archive, { before: time, isDryRun: false }).catch(String)).toContain("locked");
+  expect([...left]).toEqual(["a"]);
+});

@@ -103,3 +103,21 @@ test.each([
   expect(await start().list("t").catch(String)).toContain("does not end");
   expect(pages).toBe(wanted);
 });
+
+test.each([
+  [1, 30],
+  [30, 10],
+])("with %d of 30 keys that cannot be deleted, a sweep tries %d", async (locked, wanted) => {
+  const { world, bucket, start } = oneObject();
+  const buckets = start();
+  await world.run(10_500);
+  bucket.objects.clear();
+  for (let at = 0; at < 30; at += 1) bucket.objects.set(keyOf(at, "log"), new Uint8Array(1));
+  let tries = 0;
+  bucket.delete = async () => {
+    if (tries++ < locked) throw new Error("AccessDenied");
+  };
+  const told = await world.until(buckets.sweep("t", async () => true).catch(String));
+  expect(told).toContain(`${keyOf(0, "log")}: AccessDenied`);
+  expect(tries).toBe(wanted);
+});
