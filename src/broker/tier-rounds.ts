@@ -66,7 +66,7 @@ export class TierRounds {
   #isPurging = false;
   /** Logs whose sweep runs or waits, of whichever term. */
   readonly #sweeping = new Set<string>();
-  /** Logs with more to upload. Only they are visited before the interval is over: others would get many small objects. */
+  /** Logs with more to do. Only they are visited before the interval is over: others would get many small objects. */
   readonly #backlog = new Set<string>();
   #allVisitedAt = 0;
   /** Why the last question for the metadata got no answer; null: it got one. */
@@ -222,7 +222,7 @@ export class TierRounds {
     if ((await evictionPoint()) === null) return;
     await this.#catchUp();
     const start = tiering.isCurrent ? await evictionPoint() : null;
-    if (start !== null) await tiering.evict(start);
+    if (start !== null && (await tiering.evict(start))) this.#backlog.add(tiering.logId);
   }
 
   /** This node's metadata may be from before tiering was turned on, and after a recovery so may everybody's. */

@@ -34,6 +34,8 @@ import { contentOf, decodeIndex, type ObjectOrigin } from "./object-format.ts";
 
 /** Without a reason of its own a sweep looks so often for uploads that arrived after they were given up. */
 const sweepMs = 6 * 3_600_000;
+/** In one step: the node's next round waits for it, and one failed read undoes it. */
+const evictedObjectsMax = 8;
 
 export interface TieringParts {
   readonly world: World;
@@ -143,19 +145,23 @@ export class PartitionTiering {
     return start.offset > replica.logStart.offset ? start : null;
   }
 
-  /** Frees the disks of all replicas up to an evictionPoint(). */
-  async evict(start: LogStart): Promise<void> {
+  /** Frees the disks of all replicas up to an evictionPoint(), or a part of the way. Returns whether more is left. */
+  async evict(point: LogStart): Promise<boolean> {
     const { buckets } = this.#parts;
     const { replica, logId } = this.#partition;
     this.#checkLevel();
     // Days may have passed since the upload, or it went to a bucket that only another node has under this name.
-    for (const object of this.#objects)
-      if (object.nextOffset > replica.logStart.offset && object.firstOffset < start.offset)
-        await buckets.verify(logId, object);
+    const leaving = this.#objects.filter(
+      (one) => one.nextOffset > replica.logStart.offset && one.firstOffset < point.offset,
+    );
+    const left = leaving.splice(evictedObjectsMax).at(0);
+    const start = left ? await this.#partition.localStartAt(left.firstOffset) : point;
+    for (const object of leaving) await buckets.verify(logId, object);
     this.#checkTerm();
     const keptFrom = this.#partition.bounds().logStartOffset;
     const mark = this.#marks && { keptFrom };
     granted(await replica.advanceLogStart({ ...start, ...mark }));
+    return left !== undefined;
   }
 
   /** The log starts at its local start from now on. */

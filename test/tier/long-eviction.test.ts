@@ -1,0 +1,21 @@
+// Local retention is lowered when much is tiered already. Whole nodes in virtual time.
+
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { TieredSite } from "./tiered-site.ts";
+
+setDefaultTimeout(120_000);
+
+test("the disk is freed of many objects although one read in fifty fails", () => {
+  using site = new TieredSite(1, 1, { "local.retention.bytes": "-2" });
+  site.fill(450);
+  site.until("thirty objects are tiered", () => site.keys > 60);
+  const get = site.eu.get.bind(site.eu);
+  let reads = 0;
+  site.eu.get = (...asked) =>
+    ++reads % 50 === 0 ? Promise.reject(new Error("SlowDown")) : get(...asked);
+  site.alter({ "local.retention.bytes": "0" });
+  site.run(5_000);
+  expect(site.offset("earliestLocal")).toBe(900);
+  site.eu.get = get;
+  site.readAll();
+});
