@@ -14,7 +14,7 @@ export interface Takeover {
 }
 
 export interface TopicOwner {
-  /** The topic's id where it was created: the same in all its copies. */
+  /** The topic's id where it was created: the same in all its copies. Restores of one backup of it share one too, under any name. */
   readonly originId: string;
   /** Rises with each change of owner. */
   readonly epoch: number;

@@ -4,6 +4,7 @@
 
 import { packApart } from "../bytes/pack-apart.ts";
 import { isMirrored } from "../cluster/topic-owner.ts";
+import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, refusalOf, granted } from "../errors.ts";
 import { unpackFromStranger } from "../bytes/message-pack.ts";
 import { sleep } from "../world.ts";
@@ -124,10 +125,10 @@ export class Mirrors {
     // A topic that the source has deleted, or that a third cluster owns, would wait for its release for ever.
     const own = clusterIdOf(this.#parts);
     const offered = told.filter(({ other }) => other === null || other.clusterId === own);
-    const originIds = new Set(offered.map(({ originId }) => originId));
-    const begun = topicsOf(this.#parts, name)
-      .filter(isMirrored)
-      .filter(({ owner }) => owner!.wanted === null && originIds.has(owner!.originId));
+    const originIds = new Map(offered.map((one) => [one.name, one.originId]));
+    const isOffered = (one: TopicState) =>
+      isMirrored(one) && originIds.get(one.name) === one.owner!.originId;
+    const begun = topicsOf(this.#parts, name).filter((one) => isOffered(one) && !one.owner!.wanted);
     const names = new Set(begun.map((topic) => topic.name));
     await checkNoneSkips(
       this.#parts,
@@ -138,7 +139,7 @@ export class Mirrors {
       mirror: { name, topics, acls, from: back },
       needed: [...names].slice(0, positionsMax),
     });
-    return await this.#want(name, "switch", originIds);
+    return await this.#want(name, "switch", isOffered);
   }
 
   /** Takes the topics over as they are. The source hears of it, and of `back`, when it answers again. `groupsAhead`: those
@@ -245,10 +246,8 @@ export class Mirrors {
     return { remote, told: await remote.ask("describe", { topics: "" }, probeMs) };
   }
 
-  async #want(name: string, wanted: "switch" | "promote", originIds?: ReadonlySet<string>) {
-    const topics = topicsOf(this.#parts, name).filter(
-      (topic) => isMirrored(topic) && (originIds?.has(topic.owner!.originId) ?? true),
-    );
+  async #want(name: string, wanted: "switch" | "promote", isMeant = isMirrored) {
+    const topics = topicsOf(this.#parts, name).filter(isMeant);
     const open = topics.filter(
       ({ owner }) => owner!.wanted !== wanted && owner!.wanted !== "promote",
     );

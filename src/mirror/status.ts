@@ -36,10 +36,12 @@ export const groupsAheadOf = (parts: MirrorParts, mirror: string): GroupOffset[]
 
 /** `told`: by the source just now. A lag is null where a side does not tell, or the topic is owned here. */
 export function topicStatuses(parts: MirrorParts, mirror: string, told: readonly SourceTopic[]) {
-  const sources = new Map(told.map((source) => [source.originId, source]));
+  const sources = new Map(told.map((source) => [source.name, source]));
   return mapBounded(topicsOf(parts, mirror), async (topic) => {
     const { originId, epoch, other } = topic.owner!;
-    const [own, ends] = [await endsIfOnline(parts, topic.name), sources.get(originId)?.ends];
+    const source = sources.get(topic.name);
+    const ends = source?.originId === originId ? source.ends : null;
+    const own = await endsIfOnline(parts, topic.name);
     const lag = own && ends && other && isCompared(topic.owner!) ? lagOf(own, { ends }) : null;
     return { topic: topic.name, state: stateOf(topic), ownerEpoch: epoch, lag, endOffsets: own };
   });

@@ -3,7 +3,7 @@
 // Promise: a topic that fails does not stop the others, and the mirror's report says why. A deletion is never copied. Left to
 // others: records (puller.ts), the steps between owners (ownership.ts).
 
-import { isMirrored, isMirroredConfig } from "../cluster/topic-owner.ts";
+import { isBeingRestored, isMirrored, isMirroredConfig } from "../cluster/topic-owner.ts";
 import { effective } from "../cluster/topic-settings.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, refusalOf, granted } from "../errors.ts";
@@ -185,7 +185,7 @@ export class Supervisor {
     if (topic === null) return wasOwn ? undefined : await createCopy(link, copied);
     const owner = ownerOf(link, topic);
     if (wasOwn && owner.originId !== source.originId && !isMirrored(topic)) return;
-    if (owner.originId !== source.originId)
+    if (owner.originId !== source.originId || isBeingRestored(topic))
       throw conflict(
         isMirrored(topic) && owner.mirror === link.mirror.name
           ? "The source has made it anew, so this may be the last copy of the old records. Save them, then delete it here to mirror the new one"
