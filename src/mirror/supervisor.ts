@@ -292,7 +292,12 @@ export class Supervisor {
       !held.has(name) || (ends !== null && lagOf(copies.get(name)?.ends ?? [], { ends }) === 0);
     const reached = [now, this.#goal].find((goal) => goal?.topics.every(isReached));
     if (reached) [this.#completeAt, this.#goal] = [reached.at, null];
-    if (now.topics.every(({ ends }) => ends !== null)) this.#goal ??= now;
+    if (now.topics.some(({ ends }) => ends === null)) return;
+    // What the source has deleted or lost since will never come.
+    const left = new Map(now.topics.map(({ name, ends }) => [name, ends]));
+    const isGone = ({ name, ends }: SourceTopic) =>
+      lagOf(left.get(name) ?? [], { ends: ends! }) > 0;
+    if (this.#goal?.topics.some(isGone) ?? true) this.#goal = now;
   }
 
   /** Written when the problems change, as at the source's death, or the groups that are ahead, and else once a minute. */

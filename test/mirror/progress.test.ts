@@ -1,0 +1,32 @@
+// Up to when a mirror says that it has everything.
+
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { granted } from "../../src/errors.ts";
+import { sleep } from "../../src/world.ts";
+import { produce } from "../broker/requests.ts";
+import { keyedBatch } from "./sites.ts";
+import { mirrored, write } from "./two-sites.ts";
+
+setDefaultTimeout(120_000);
+
+test("a copy that always lags a little makes progress after the source has deleted a topic", async () => {
+  const { sites, world, a, b } = await mirrored();
+  granted(await world.until(a.broker.topics.create({ name: "t2", partitions: 1 })));
+  await world.until(a.broker.records.produce(produce("t2", keyedBatch(["a"]))));
+  await world.run(3_000);
+  const answer = a.mirrors.answer.bind(a.mirrors);
+  a.mirrors.answer = async (...asked) => {
+    const told = await answer(...asked);
+    if (Buffer.from(asked[1]).includes("fetch")) await sleep(world, 500);
+    return told;
+  };
+  for (let writes = 0; writes < 60; writes += 1) {
+    if (writes === 10) granted(await world.until(a.broker.topics.delete("t2")));
+    await write(a, "c");
+    await world.run(200);
+  }
+  const cutAt = world.now();
+  sites.lostVerb = "describe";
+  await world.run(3_000);
+  expect(cutAt - b.mirrors.list()[0].completeAt!).toBeLessThan(4_000);
+});
