@@ -6,6 +6,7 @@
 // Left to others: the steps (tier/partition-tiering.ts).
 
 import type { Controller } from "../cluster/controller.ts";
+import { placeOf } from "../cluster/initial-members.ts";
 import { rulesOf } from "../cluster/placement-rules.ts";
 import { isTiered } from "../cluster/tier-settings.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
@@ -97,7 +98,7 @@ export class TierRounds {
 
   /** Counts and logs it, for queues, subscriptions and Kafka's clients try again in silence. Returns it with the object's offsets. */
   readFailed(cause: Fault, logId: string, { firstOffset, nextOffset }: TierObject): Fault {
-    const [topicId, partition] = logId.split("/");
+    const { topicId, partition } = placeOf(logId)!;
     const topic = this.#parts.topics.byId(topicId);
     if (topic === null) return cause;
     const held = `offsets ${firstOffset} to ${nextOffset - 1} of ${topic.name}-${partition}`;
@@ -134,7 +135,7 @@ export class TierRounds {
   ): Generator<{ readonly topic: Topic; readonly logId: string }> {
     const { topics, partitions } = this.#parts;
     for (const logId of logIds) {
-      const topic = topics.byId(logId.split("/")[0]);
+      const topic = topics.byId(placeOf(logId)?.topicId ?? "");
       const wasTiered = (partitions.opened(logId)?.manifest ?? null) !== null;
       if (topic !== null && (wasTiered || topic.settings.tier.mode !== "off"))
         yield { topic, logId };
