@@ -9,7 +9,7 @@ import { crc32c } from "../bytes/crc32c.ts";
 import { joinBytes } from "../bytes/join.ts";
 import { offsetsPassedOver } from "../cluster/sole-survivor.ts";
 import { Fault } from "../errors.ts";
-import { portions } from "../portions.ts";
+import { portions, portionsWithin } from "../portions.ts";
 import { baseOffsetAt, nextOffsetAt } from "../records/batch-layout.ts";
 import { schemasTopic } from "../registry/topic.ts";
 import { isCredential, needsAuth } from "./access.ts";
@@ -287,7 +287,7 @@ async function fill(
   for (const object of all.slice(first)) {
     const stored = await archive.batches({ ...object, topicId: saved.topicId, partition });
     const batches = stored.filter((batch) => nextOffsetAt(batch, 0) > logStartOffset);
-    for (const page of pagesOf(batches)) {
+    for (const page of portionsWithin(batches, { bytes: pageBytes, pieces: pageBatchesMax })) {
       const nextOffset = nextOffsetAt(page.at(-1)!, 0);
       await cluster.ask("append", { ...target, from, batches: joinBytes(page), nextOffset });
       from = nextOffset;
@@ -305,18 +305,4 @@ async function fill(
   }
   if (from < end)
     await cluster.ask("append", { ...target, from, batches: new Uint8Array(0), nextOffset: end });
-}
-
-function* pagesOf(batches: readonly Uint8Array[]): Generator<readonly Uint8Array[]> {
-  let page: Uint8Array[] = [];
-  let bytes = 0;
-  for (const batch of batches) {
-    if (page.length === pageBatchesMax || (page.length > 0 && bytes + batch.length > pageBytes)) {
-      yield page;
-      [page, bytes] = [[], 0];
-    }
-    page.push(batch);
-    bytes += batch.length;
-  }
-  yield page;
 }

@@ -13,6 +13,7 @@ import { Fault, granted } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { AbortedTransactions } from "../partition/aborted-transactions.ts";
 import type { AppendOutcome } from "../partition/append.ts";
+import { portionsWithin } from "../portions.ts";
 import { writeEmptyBatch } from "../records/batch-builder.ts";
 import {
   baseOffsetAt,
@@ -33,7 +34,7 @@ import type { MirrorParts } from "./site.ts";
 
 const readBytesMax = 4 * limits.entryBytesMax;
 /** Checked or appended before the node's other clients are served: about a millisecond or two. A page may have 60,000 batches. */
-const turnMax = { batches: 250, bytes: limits.entryBytesMax } as const;
+const turnMax = { pieces: 250, bytes: limits.entryBytesMax } as const;
 /** A batch counts its offsets in 31 bits. */
 const holeMax = 2 ** 31 - 1;
 const holeBatchesMax = 10_000;
@@ -148,18 +149,11 @@ async function appendBatch(
 
 /** The batches in order, one turn's worth at a time. */
 async function* inTurns({ world }: MirrorParts, batches: Iterable<Uint8Array>) {
-  let some: Uint8Array[] = [];
-  let bytes = 0;
-  for (const batch of batches) {
-    if (some.length === turnMax.batches || bytes >= turnMax.bytes) {
-      yield some;
-      await nextTurn(world);
-      [some, bytes] = [[], 0];
-    }
-    some.push(batch);
-    bytes += batch.length;
+  let turns = 0;
+  for (const some of portionsWithin(batches, turnMax)) {
+    if (turns++ > 0) await nextTurn(world);
+    yield some;
   }
-  yield some;
 }
 
 function* withHoles(page: Page, offset: number): Generator<Uint8Array> {

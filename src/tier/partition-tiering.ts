@@ -15,6 +15,7 @@ import { Fault, faultOf, granted } from "../errors.ts";
 import type { Journal, LogStart } from "../journal/journal.ts";
 import type { Levels } from "../levels.ts";
 import type { Keep, Partition } from "../partition/partition.ts";
+import { portionsWithin } from "../portions.ts";
 import { logIndex } from "../quantities.ts";
 import {
   baseOffsetAt,
@@ -346,15 +347,6 @@ export class PartitionTiering {
 
 /** Joins the pages that fit into one: the journal's may be very short, and each block is a request for whoever reads it. */
 function blocksOf(pages: readonly Uint8Array[], bytesMax: number): Uint8Array[] {
-  const blocks: Uint8Array[][] = [];
-  let room = 0;
-  for (const page of pages) {
-    if (page.length > room) {
-      blocks.push([]);
-      room = bytesMax;
-    }
-    blocks.at(-1)!.push(page);
-    room -= page.length;
-  }
+  const blocks = [...portionsWithin(pages, { bytes: bytesMax })];
   return blocks.map((block) => (block.length === 1 ? block[0] : joinBytes(block)));
 }
