@@ -3,7 +3,6 @@
 // Promise: whoever can write the location can forge a row. So a row is rebuilt from the fields that are known, and told in words
 // that say all it allows; none takes the place of a row that is there.
 
-import { actions, resourceTypes } from "../authorize.ts";
 import {
   fieldsOf,
   list,
@@ -16,6 +15,7 @@ import {
 } from "../broker/call-fields.ts";
 import { table, type TableName } from "../cluster/security-state.ts";
 import { Fault, granted } from "../errors.ts";
+import { acl } from "../mirror/protocol.ts";
 import type { Asked } from "../mirror/source.ts";
 import { aclFault, aclText, keyOf, type Acl } from "../security/acls.ts";
 import { facts } from "../security/auth-mode.ts";
@@ -34,15 +34,6 @@ interface Checked {
   readonly fault?: string | null | undefined;
 }
 
-const acl = shape<Acl>({
-  principal: text,
-  host: text,
-  operation: oneOf("all", ...actions),
-  permission: oneOf("allow", "deny"),
-  resourceType: oneOf(...resourceTypes),
-  patternType: oneOf("literal", "prefixed"),
-  name: text,
-});
 const apiKey = shape({
   principal: text,
   description: text,

@@ -17,17 +17,12 @@ import {
 import { effective, settingsOf } from "../cluster/topic-settings.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, granted } from "../errors.ts";
-import { takeOver } from "../mirror/ownership.ts";
+import { keepingAll, takeOver } from "../mirror/ownership.ts";
 import { changeOwner, logOf, mapBounded, setSeals } from "../mirror/site.ts";
 import type { Asked } from "../mirror/source.ts";
 import type { Answer, Question, RestoredTopic } from "./protocol.ts";
 
 export const restoringSeal = { epoch: 0, sealed: true } as const;
-const whileRestoring = {
-  "cleanup.policy": "delete",
-  "retention.ms": "-1",
-  "retention.bytes": "-1",
-};
 const hourMs = 3_600_000;
 
 export async function begin(
@@ -49,7 +44,7 @@ export async function begin(
   const { wish, notes } = fitted(asked, wanted);
   if (isDryRun) return { state: "new", ends: [], notes };
   const made = await broker.forMirrors.admin.createCopy(
-    { ...wish, configs: { ...wish.configs, ...whileRestoring } },
+    { ...wish, configs: { ...wish.configs, ...keepingAll } },
     {
       owner: ownerWhileRestoring(asked, wanted),
       ...(wanted.keepsId && { topicId: wanted.topicId }),
@@ -205,7 +200,7 @@ function fitted(asked: Asked, wanted: RestoredTopic) {
 function finalConfigs(asked: Asked, { topic, takenAt, oldest }: Question<"open">) {
   const configs = configsOf(asked, topic);
   const changes = Object.fromEntries(
-    Object.keys(whileRestoring).map((name) => [name, configs[name] ?? null] as const),
+    Object.keys(keepingAll).map((name) => [name, configs[name] ?? null] as const),
   ) as Record<string, string | null>;
   const { deletes, retentionMs } = settingsOf(configs, Object.fromEntries(topic.defaults));
   const now = asked.world.now();

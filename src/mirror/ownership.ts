@@ -26,6 +26,13 @@ import { changeOwner, clusterIdOf, logOf, ownerOf, setSeals, type MirrorParts } 
 import type { Mirror } from "./tables.ts";
 import { tailsOf } from "./tails.ts";
 
+/** Configs under which nothing expires or is compacted. */
+export const keepingAll = {
+  "cleanup.policy": "delete",
+  "retention.ms": "-1",
+  "retention.bytes": "-1",
+};
+
 /** One mirror at one node. */
 export interface Link extends MirrorParts {
   readonly mirror: Mirror;
@@ -149,12 +156,7 @@ async function tailTopic({ broker }: Link, topic: TopicState): Promise<TopicStat
   const there = broker.controller.state.topic(name);
   if (there?.owner?.originId === originId) return there;
   const only = topic.configs["placement.only"];
-  const configs = {
-    "cleanup.policy": "delete",
-    "retention.ms": "-1",
-    "retention.bytes": "-1",
-    ...(only && { "placement.only": only }),
-  };
+  const configs = { ...keepingAll, ...(only && { "placement.only": only }) };
   const owner = { ...topic.owner!, originId, mirror: "", history: [], wanted: null, revision: 1 };
   return granted(
     await broker.forMirrors.admin.createCopy(

@@ -2,7 +2,7 @@
 //
 // Promise: both sides read the other's words field by field. Left to others: answering (source.ts), asking (remote.ts).
 
-import { actions } from "../authorize.ts";
+import { actions, resourceTypes } from "../authorize.ts";
 import {
   bytes,
   flag,
@@ -70,12 +70,13 @@ const page = shape<Page>({
   logStartOffset: count,
   follows: optional(fingerprint),
 });
-const acl = shape<Acl>({
+/** Of any type, for backups; a mirror takes those of topics and groups alone (acls.ts). */
+export const acl = shape<Acl>({
   principal: text,
   host: text,
   operation: oneOf("all", ...actions),
   permission: oneOf("allow", "deny"),
-  resourceType: oneOf("topic", "group"),
+  resourceType: oneOf(...resourceTypes),
   patternType: oneOf("literal", "prefixed"),
   name: text,
 });
