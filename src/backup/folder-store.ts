@@ -3,7 +3,6 @@
 // Promise: what was written is on the disk, and readable by its owner alone. A killed writer leaves a file that ends in .tmp.
 
 import { randomBytes } from "node:crypto";
-import type { PathLike } from "node:fs";
 import { link, mkdir, open, readdir, rename, rm } from "node:fs/promises";
 import { dirname, join, relative, resolve } from "node:path";
 import type { ByteRange, CreatingStore, KeyPage } from "../tier/object-store.ts";
@@ -18,14 +17,10 @@ export class FolderStore implements CreatingStore {
     this.name = resolve(folder);
   }
 
-  async put(key: string, bytes: Uint8Array): Promise<void> {
-    await this.#write(key, bytes, rename);
-  }
-
-  /** Without hard links it is put(), as in a bucket that ignores the condition. */
+  /** Without hard links it overwrites, as a bucket does that ignores the condition. */
   async create(key: string, bytes: Uint8Array): Promise<boolean> {
     try {
-      await this.#write(key, bytes, linkOrRename);
+      await this.#write(key, bytes);
       return true;
     } catch (thrown) {
       if (codeOf(thrown) === "EEXIST" && (thrown as { syscall?: string }).syscall === "link")
@@ -62,7 +57,7 @@ export class FolderStore implements CreatingStore {
     return { keys: keys.sort(), cursor: null };
   }
 
-  async #write(key: string, bytes: Uint8Array, giveName: typeof link): Promise<void> {
+  async #write(key: string, bytes: Uint8Array): Promise<void> {
     const path = join(this.name, key);
     const draft = `${path}.${randomBytes(8).toString("hex")}.tmp`;
     await mkdir(dirname(path), { recursive: true, mode: 0o700 });
@@ -70,7 +65,7 @@ export class FolderStore implements CreatingStore {
       await using file = await open(draft, "wx", 0o600);
       await file.writeFile(bytes);
       await file.sync();
-      await giveName(draft, path);
+      await linkOrRename(draft, path);
     } finally {
       await rm(draft, { force: true });
     }
@@ -84,7 +79,7 @@ export class FolderStore implements CreatingStore {
 }
 
 /** Unlike a rename, a link fails where the name is taken. */
-async function linkOrRename(draft: PathLike, path: PathLike): Promise<void> {
+async function linkOrRename(draft: string, path: string): Promise<void> {
   try {
     await link(draft, path);
   } catch (thrown) {

@@ -27,8 +27,8 @@ export interface ObjectStore {
   list(prefix: string, cursor: string | null, signal: AbortSignal): Promise<KeyPage>;
 }
 
-/** What backups need beyond that. */
-export interface CreatingStore extends ObjectStore {
+/** What backups need: they overwrite nothing. */
+export interface CreatingStore extends Omit<ObjectStore, "put"> {
   /** As put(), unless the key is there: then false, and nothing has changed. Of two at once, one gets true. */
   create(key: string, bytes: Uint8Array, signal: AbortSignal): Promise<boolean>;
 }

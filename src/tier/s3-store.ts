@@ -8,7 +8,7 @@ import { AwsV4Signer } from "aws4fetch";
 import { bodyOf } from "../bytes/answer-body.ts";
 import { ownText } from "../bytes/unicode.ts";
 import { withPlainAnswer } from "../plain-answers.ts";
-import type { ByteRange, CreatingStore, KeyPage } from "./object-store.ts";
+import type { ByteRange, CreatingStore, KeyPage, ObjectStore } from "./object-store.ts";
 
 export interface S3Place {
   readonly name: string;
@@ -47,7 +47,7 @@ export class StoreRefusal extends Error {
   }
 }
 
-export class S3Store implements CreatingStore {
+export class S3Store implements ObjectStore, CreatingStore {
   readonly name: string;
   readonly #place: S3Place;
   /** One a day. */

@@ -2,7 +2,6 @@
 
 import { afterAll, expect, spyOn, setDefaultTimeout, test } from "bun:test";
 import type { Cluster } from "../../src/backup/cluster-client.ts";
-import { FolderStore } from "../../src/backup/folder-store.ts";
 import type { Manifest } from "../../src/backup/manifest.ts";
 import { planRestore, restore } from "../../src/backup/restore.ts";
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
@@ -10,6 +9,8 @@ import { granted } from "../../src/errors.ts";
 import { offsetsSkipped } from "../../src/journal/journal.ts";
 import { committedOf } from "../../src/mirror/groups.ts";
 import { systemWorld } from "../../src/world.ts";
+import { SimulatedBucket } from "../tier/simulated-bucket.ts";
+import { Stream } from "../world/random.ts";
 import { newFolder, startSite, watched, type Folder } from "./site.ts";
 
 setDefaultTimeout(60_000);
@@ -198,9 +199,9 @@ test("a key whose tombstone came and went between two backups does not live agai
 
 test("records that only the tier has come back in a cluster without one", async () => {
   using folder = newFolder();
-  using bucket = newFolder();
+  const bucket = new SimulatedBucket({ sleep: () => Promise.resolve() }, new Stream(1));
   const tier = {
-    stores: new Map([["", new FolderStore(bucket.path)]]),
+    stores: new Map([["", bucket]]),
     objectBytes: 1,
     blockBytes: 1,
     onFault: () => undefined,
