@@ -206,8 +206,11 @@ export class RegistryState {
     this.#bySubject[verb](one.subject, one);
     this.#byId[verb](one.id, one);
     this.#byGuid[verb](one.guid, one);
-    for (const { subject, version } of one.references ?? [])
-      this.#referrers[verb](`${version}/${qualify(subject, contextOf(one.subject))}`, one);
+    const targets = one.references?.map(
+      ({ subject, version }) => `${version}/${qualify(subject, contextOf(one.subject))}`,
+    );
+    // Each once: an entry moves all those behind it.
+    for (const target of new Set(targets)) this.#referrers[verb](target, one);
   }
 
   #raiseMaxId(subject: string, id: number): void {
@@ -269,13 +272,10 @@ class VersionIndex<Key> {
     return taken;
   }
 
-  /** Puts it where its predecessor is, which may be listed several times. */
+  /** Puts it where its predecessor is. */
   update(key: Key, one: Version): void {
     const list = this.#lists.get(key)!;
-    let at = lowerBound(list, one);
-    const before = list[at];
-    if (before === one) return;
-    while (list[at] === before) list[at++] = one;
+    list[lowerBound(list, one)] = one;
   }
 
   add(key: Key, one: Version): void {

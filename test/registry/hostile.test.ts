@@ -127,3 +127,20 @@ test("deleting and clearing look only at the versions that they change", () => {
   expect(left).toEqual(["100,80,100", "100,80,90", "90,80,90"]);
   expect(looks).toBe(0);
 });
+
+test("a schema is listed once as a referrer, however often it names its target", () => {
+  const state = new RegistryState();
+  const apply = (keytype: string, subject: string, value: object) =>
+    state.apply({
+      key: JSON.stringify({ keytype, subject, version: 1 }),
+      value: JSON.stringify(value),
+    });
+  const references = ["a", "a", ":.:a"].map((subject) => ({ name: "a", subject, version: 1 }));
+  apply("SCHEMA", "a", { id: 1 });
+  for (const subject of ["b", "c"]) apply("SCHEMA", subject, { id: 2, references });
+  const referrers = () => state.referrersOf(state.latest("a")!).map(({ deleted }) => deleted);
+  apply("DELETE_SUBJECT", "b", { version: 1 });
+  expect(referrers()).toEqual([true, false]);
+  apply("CLEAR_SUBJECT", "b", {});
+  expect(referrers()).toEqual([false]);
+});
