@@ -5,7 +5,7 @@ import type { SchemaSource } from "./format.ts";
 
 export interface FoundSchema {
   readonly id: number;
-  /** Names the content in every context: the key for a cache of codecs. */
+  /** The same in every context, though its references may lead elsewhere. */
   readonly guid: string;
   readonly source: SchemaSource;
 }
@@ -22,8 +22,8 @@ export interface SchemaLookup {
   byGuid(guid: string, subject?: string, shows?: Shows): Promise<FoundSchema | undefined>;
   /** Sees every registration that was answered before the call, at the cost of a question to the leader. */
   latest(subject: string): Promise<(FoundSchema & { readonly version: number }) | undefined>;
-  /** Whether a version of `subject` that is not deleted has this id. Yes is said from memory. */
-  hasId(subject: string, id: number): Promise<boolean>;
+  /** Whether a version of `subject` that is not deleted has this id or GUID. Yes is said from memory. */
+  hasId(subject: string, id: number | string): Promise<boolean>;
 }
 
 /** Loads the registry at the first call. */

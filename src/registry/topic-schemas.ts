@@ -1,13 +1,8 @@
 // Which schemas a topic's records may have: the versions of one subject for its keys, and of one for its values.
 
 import { refuse, type Refusal } from "../errors.ts";
-import {
-  schemaUsesMax,
-  type RecordPart,
-  type SchemaId,
-  type SchemaUse,
-} from "../records/schema-id.ts";
-import type { SchemaLookup, Schemas } from "./lookup.ts";
+import { schemaUsesMax, type RecordPart, type SchemaUse } from "../records/schema-id.ts";
+import type { Schemas } from "./lookup.ts";
 
 interface Topic {
   readonly name: string;
@@ -33,7 +28,7 @@ export async function firstForeign(
         index,
         detail: `${part} must have a schema of subject ${subject}, got no schema id`,
       };
-    if (!(await belongs(await schemas(), id, subject)))
+    if (!(await (await schemas()).hasId(subject, id)))
       return {
         index,
         detail: `${part} must have a schema of subject ${subject}, got schema ${id}`,
@@ -50,12 +45,4 @@ export async function refuseForeign(
   if (error === null) return null;
   const detail = `Cannot append batch: record ${error.index}: ${error.detail}`;
   return refuse("schema_violation", detail, { members: { recordErrors: [error] } });
-}
-
-async function belongs(lookup: SchemaLookup, id: SchemaId, subject: string): Promise<boolean> {
-  if (typeof id === "number") return await lookup.hasId(subject, id);
-  const found = await lookup.byGuid(id);
-  if (found === undefined || !(await lookup.hasId(subject, found.id))) return false;
-  // In the subject's context that number may be another schema's.
-  return (await lookup.byId(found.id, subject))?.guid === id;
 }

@@ -30,10 +30,20 @@ export function findVersion(
   return state.versions(subject).some(counts) ? noVersion(version) : noSubject(subject);
 }
 
-/** Those with the id in the subject's context. A subject without a context is also looked for in the others. */
+/** Those with the id in the subject's context. */
 export function versionsWithId(state: RegistryState, id: number, subject: string): Version[] {
+  return nearest(state.withId(id), subject);
+}
+
+/** Those of the subject's context first: in another, the same references may lead to other schemas. */
+export function versionsWithGuid(state: RegistryState, guid: string, subject: string): Version[] {
+  const all = state.withGuid(guid);
+  return [...new Set([...nearest(all, subject), ...all])];
+}
+
+/** A subject without a context is also looked for in the others. */
+function nearest(all: readonly Version[], subject: string): Version[] {
   const { context, name } = splitSubject(subject);
-  const all = state.withId(id);
   const inContext = (wanted: string) => all.filter((one) => contextOf(one.subject) === wanted);
   const own = inContext(context);
   if (context !== defaultContext || name === "" || own.some((one) => one.subject === name))

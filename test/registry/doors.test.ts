@@ -4,6 +4,7 @@ import { connect, type ReadRecord, type Start } from "../../edge/client/client.t
 import { partitionForKey } from "../../src/bytes/murmur2.ts";
 import type { SchemaType } from "../../src/registry/format.ts";
 import { startBroker } from "../../src/testing/index.ts";
+import { registryAt } from "./client.ts";
 import { badOrder, order, orderSchemas, register, schemaConfigs } from "./order-schemas.ts";
 
 setDefaultTimeout(60_000);
@@ -262,4 +263,28 @@ test("a commit that is repeated after a new key schema gets no receipts of other
   await register(broker, "moved-key", { schema: '"long"' });
   expect(await commit()).toMatchObject({ code: "idempotency_key_reused", sideEffects: "unknown" });
   expect(await decoded("moved")).toHaveLength(30);
+});
+
+test("a GUID that two contexts have is validated and decoded in the topic's own", async () => {
+  const ask = registryAt(`${broker.url}/compat/registry`);
+  const copyIn = async (context: string, symbol: string) => {
+    const schema = JSON.stringify({ type: "enum", name: "Side", symbols: [symbol] });
+    await ask(`POST /subjects/${context}side/versions`, { schema });
+    const references = [{ name: "Side", subject: "side", version: 1 }];
+    const body = { schema: '["Side"]', references };
+    return (await ask(`POST /subjects/${context}trades-value/versions`, body)).json;
+  };
+  await register(broker, "earlier", { schema: '"int"' });
+  const { id, guid } = await copyIn("", "BUY");
+  await client.admin.createTopic("trades", { configs: schemaConfigs("trades") });
+  const value = Buffer.from(`01${String(guid).replaceAll("-", "")}0000`, "hex");
+  await client.send("trades", { value });
+  expect((await copyIn(":.staging:", "SELL")).guid).toBe(guid);
+  const path = `/schemas/guids/${String(guid)}?format=resolved`;
+  expect([
+    await decoded("trades"),
+    await failure(client.send("trades", { value })),
+    (await ask(`GET ${path}`)).text.includes("BUY"),
+    (await ask(`GET /contexts/staging${path}`)).text.includes("SELL"),
+  ]).toMatchObject([[{ valueJson: "BUY", valueSchemaId: id }], null, true, true]);
 });

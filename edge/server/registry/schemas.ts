@@ -8,7 +8,7 @@ import { registryLimits } from "../../../src/registry/limits.ts";
 import { resolveAlias } from "../../../src/registry/scopes.ts";
 import { versionBytes, type RegistryState } from "../../../src/registry/state.ts";
 import { contextOf, qualify } from "../../../src/registry/subject-names.ts";
-import { versionsWithId } from "../../../src/registry/versions.ts";
+import { versionsWithGuid, versionsWithId } from "../../../src/registry/versions.ts";
 import { versionJson, type Operation, type RegistryCall } from "./call.ts";
 import { prefixFilter } from "./subjects.ts";
 
@@ -97,13 +97,10 @@ async function shown(call: RegistryCall): Promise<readonly Version[]> {
 /** The versions with the id or GUID of the path. */
 function named({ params, query, context }: RegistryCall, state: RegistryState): readonly Version[] {
   const { id = "", guid } = params;
-  if (guid !== undefined) return state.withGuid(guid.toLowerCase());
+  const subject = resolveAlias(state, qualify(query.get("subject") ?? "", context));
+  if (guid !== undefined) return versionsWithGuid(state, guid.toLowerCase(), subject);
   if (!/^-?\d+$/.test(id)) fail("not_found", `The id of a schema is a number, got '${id}'`);
-  return versionsWithId(
-    state,
-    Number(id),
-    resolveAlias(state, qualify(query.get("subject") ?? "", context)),
-  );
+  return versionsWithId(state, Number(id), subject);
 }
 
 function noSchema({ params }: RegistryCall): never {

@@ -28,7 +28,7 @@ import type { RegistryState } from "../../registry/state.ts";
 import { qualify, splitSubject } from "../../registry/subject-names.ts";
 import type { Submission } from "../../registry/submission.ts";
 import { schemasTopic, writerConfig, type Writer } from "../../registry/topic.ts";
-import { versionsWithId } from "../../registry/versions.ts";
+import { versionsWithGuid, versionsWithId } from "../../registry/versions.ts";
 import type { CallResult, IncomingCall } from "../../transport/calls.ts";
 import { sleep } from "../../world.ts";
 import { changeVerb, type RegistryParts } from "./lazy-registry.ts";
@@ -141,7 +141,9 @@ export class Registry implements SchemaLookup {
 
   async byGuid(guid: string, subject = "", shows?: Shows): Promise<FoundSchema | undefined> {
     const { state, found } = await this.find((one) =>
-      one.withGuid(guid).find(shownIn(one, subject, shows)),
+      versionsWithGuid(one, guid, resolveAlias(one, qualify(subject))).find(
+        shownIn(one, subject, shows),
+      ),
     );
     return found && foundSchema(state, found);
   }
@@ -152,11 +154,11 @@ export class Registry implements SchemaLookup {
     return found && foundSchema(state, found);
   }
 
-  async hasId(subject: string, id: number): Promise<boolean> {
+  async hasId(subject: string, id: number | string): Promise<boolean> {
     const { found } = await this.find((state) =>
       state
         .versions(resolveAlias(state, qualify(subject)))
-        .findLast((one) => one.id === id && !one.deleted),
+        .findLast((one) => (one.id === id || one.guid === id) && !one.deleted),
     );
     return found !== undefined;
   }
