@@ -75,3 +75,8 @@ test("types that double at each of 60 levels are compared once each", () => {
     );
   expect(compare(tower("int"), tower("long"))).toHaveLength(100);
 });
+
+test.each(["x.bytes", ".R"])("the name %s is not shortened to that of another type", (name) => {
+  const json = avroRecord("x.R", { a: { type: "fixed", name, size: 2 }, b: name });
+  expect(compare(avro.canonical(parse(json)), json)).toEqual([]);
+});

@@ -5,6 +5,7 @@ import { isJsonObject } from "../exact-json.ts";
 import { sortedEntries } from "../json-fields.ts";
 import {
   namespaceOf,
+  primitives,
   simpleName,
   type AvroField,
   type AvroSchema,
@@ -42,7 +43,7 @@ function typeJson(type: AvroType, scope: Scope): unknown {
 }
 
 function namedJson(type: NamedType, scope: Scope): unknown {
-  if (scope.known.has(type.name)) return relative(type.name, scope);
+  if (scope.known.has(type.name)) return mention(type.name, scope);
   scope.known.add(type.name);
   const namespace = namespaceOf(type.name);
   const inner = { ...scope, namespace };
@@ -85,6 +86,12 @@ function inOrder(properties: Properties, scope: Scope): Properties {
   return Object.fromEntries(
     entries.map(([name, value]) => [name, isJsonObject(value) ? inOrder(value, scope) : value]),
   );
+}
+
+/** Short, unless that would name another type. */
+function mention(name: string, scope: Scope): string {
+  if (!name.includes(".")) return scope.known.has(`${scope.namespace}.${name}`) ? `.${name}` : name;
+  return primitives.some((one) => one === simpleName(name)) ? name : relative(name, scope);
 }
 
 const relative = (name: string, { namespace }: Scope): string =>
