@@ -221,6 +221,16 @@ test.each(["draft-04", "draft-06", "draft-07", "draft/2019-09", "draft/2020-12"]
 
 test.each<[object, unknown, unknown]>([
   [{ pattern: "(?i)^a$" }, "A", "b"],
+  [{ pattern: String.raw`^[\p{L}\']+\-\\_$` }, "Zoë-\\_", "p{}-\\_"],
+  [{ type: ["string", "null"], nullable: false, required: "true" }, "a", 1],
+  [
+    {
+      $schema: "http://json-schema.org/draft-04/schema#",
+      items: [{ id: "#/a", type: "string" }, { id: "#/a" }],
+    },
+    ["a"],
+    [1],
+  ],
   [{ properties: { required: { type: "string", required: true } } }, {}, { required: 1 }],
   [{ properties: { nullable: false, default: { nullable: true } } }, {}, { nullable: 1 }],
   [{ const: { required: true } }, { required: true }, {}],

@@ -133,10 +133,11 @@ function schemaOf(text: string, draft: Draft): Record<string, unknown> {
 function adapt(json: unknown, draft: Draft): void {
   if (Array.isArray(json)) for (const item of json) adapt(item, draft);
   if (!isJsonObject(json)) return;
-  if (typeof json.required === "boolean") delete json.required;
-  if (typeof json.nullable === "boolean" && json.type === undefined) delete json.nullable;
+  if (typeof json.required !== "object") delete json.required;
+  if (json.nullable === false || (json.nullable === true && !json.type)) delete json.nullable;
   // Such an id only repeats the subschema's place, and is often copied along with it.
-  if (typeof json.$id === "string" && json.$id.startsWith("#/")) delete json.$id;
+  for (const id of ["$id", "id"])
+    if (typeof json[id] === "string" && json[id].startsWith("#/")) delete json[id];
   // Without a further keyword, ajv follows the `$ref` while it still looks for the id, without end.
   if (typeof json.$id === "string" && typeof json.$ref === "string") json.$comment ??= "";
   for (const [flag, bound] of [
@@ -194,8 +195,13 @@ function regExpOf(pattern: string, flags: string): RegExp {
   const [head = "", own = ""] = /^\(\?([ims]+)\)/.exec(pattern) ?? [];
   // A leading .* changes no verdict, but would run to the line's end from each character.
   const source = pattern.slice(head.length).replace(/^(\.\*\??)+/, "");
+  // Without that flag, \p{L} would stand for the text "p{L}".
+  const strict = source.replace(
+    /\\([^a-z\d])/giu,
+    (_, sign: string) => `\\u{${sign.codePointAt(0)!.toString(16)}}`,
+  );
   try {
-    return new RegExp(source, own + flags);
+    return new RegExp(/\\p\{/i.test(source) ? strict : source, own + flags);
   } catch {
     return new RegExp(source, own);
   }
