@@ -1,6 +1,6 @@
 // What somebody who may use the registry must not be able to do to the others.
 
-import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import * as fc from "fast-check";
 import { localPort } from "../../src/journal/worker-port.ts";
 import { setConfig } from "../../src/registry/config.ts";
@@ -143,4 +143,14 @@ test("a schema is listed once as a referrer, however often it names its target",
   expect(referrers()).toEqual([true, false]);
   apply("CLEAR_SUBJECT", "b", {});
   expect(referrers()).toEqual([false]);
+});
+
+test("a query, which may be long, is not searched again for each version of a list", async () => {
+  const searchesWith = async (subject: string) => {
+    await ask(`POST /subjects/${subject}/versions`, { schema: '"int"' });
+    using get = spyOn(URLSearchParams.prototype, "get");
+    await ask("GET /schemas");
+    return get.mock.calls.length;
+  };
+  expect(await searchesWith("first")).toBe(await searchesWith("second"));
 });

@@ -47,6 +47,8 @@ export class RegistryCall {
   readonly context: string;
   /** The subject of the path, or else the context; an alias is not followed. */
   readonly scope: string;
+  /** Whether `deleted` and `deletedOnly` let it into a list. They are read once: a query may be long. */
+  readonly lists: (one: { readonly deleted: boolean }) => boolean;
 
   constructor(http: RouteContext, registry: Registry, params: RegistryCall["params"]) {
     this.http = http;
@@ -64,6 +66,8 @@ export class RegistryCall {
         "Invalid context name: it may have letters, digits, '.', '_' and '-'",
       );
     this.scope = qualify(params.subject ?? "", this.context);
+    const [only, also] = [this.flag("deletedOnly"), this.flag("deleted")];
+    this.lists = ({ deleted }) => (only ? deleted : !deleted || also);
   }
 
   /** Throws unless the caller may. Audited. */
@@ -95,11 +99,6 @@ export class RegistryCall {
 
   flag(name: string): boolean {
     return this.query.get(name)?.toLowerCase() === "true";
-  }
-
-  /** Whether `deleted` and `deletedOnly` let it into a list. */
-  lists({ deleted }: { readonly deleted: boolean }): boolean {
-    return this.flag("deletedOnly") ? deleted : !deleted || this.flag("deleted");
   }
 
   /** What `offset` and `limit` select. */
