@@ -9,6 +9,7 @@ import {
   type CompareOptions,
   type Format,
   type Incompatibility,
+  type Pair,
   type SchemaSource,
   type SchemaType,
   type TagEdit,
@@ -103,10 +104,7 @@ export class FormatVerbs {
   }
 
   /** Both are of one type. */
-  compare(
-    pair: { readonly reader: SchemaSource; readonly writer: SchemaSource },
-    options: CompareOptions,
-  ): Incompatibility[] {
+  compare(pair: Pair<SchemaSource>, options: CompareOptions): Incompatibility[] {
     return this.#with(pair.reader, (format, reader) =>
       format.compare({ reader, writer: this.#modelOf(pair.writer) }, options),
     );

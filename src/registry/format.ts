@@ -42,6 +42,11 @@ export interface Incompatibility {
   readonly additionalInfo?: string;
 }
 
+export interface Pair<Reader, Writer = Reader> {
+  readonly reader: Reader;
+  readonly writer: Writer;
+}
+
 export interface CompareOptions {
   /** Which of the two the reader is, for the sentences: "new" in a backward check, "old" in a forward one. */
   readonly readerIs: "new" | "old";
@@ -78,10 +83,7 @@ export interface Format<Model = unknown> {
   /** The text for `?format=` (resolved, serialized, ignore_extensions); undefined for a name that it does not know. */
   formatted?(model: Model, format: string): string | undefined;
   /** Why `reader` cannot read what `writer` wrote; empty if it can. */
-  compare(
-    pair: { readonly reader: Model; readonly writer: Model },
-    options: CompareOptions,
-  ): Incompatibility[];
+  compare(pair: Pair<Model>, options: CompareOptions): Incompatibility[];
   /** The names of the top-level fields, which `confluent:reserved` is checked against. */
   fieldNames(model: Model): string[];
   /** The records and fields that the schema itself defines, with their inline tags, if any. */

@@ -1,7 +1,7 @@
 // Why one Avro schema cannot read another's data: the specification's "Schema Resolution", with the names and paths that
 // Java's SchemaCompatibility gives. Each pair of types is compared once, so the cost is at most their product.
 
-import { InvalidSchema, type CompareOptions, type Incompatibility } from "../format.ts";
+import { InvalidSchema, type CompareOptions, type Incompatibility, type Pair } from "../format.ts";
 import { reasonsMax } from "../work-limit.ts";
 import {
   nameOf,
@@ -60,13 +60,8 @@ interface Reason extends Facts {
   readonly cause?: Reason | undefined;
 }
 
-interface Pair<Reader = AvroType, Writer = Reader> {
-  readonly reader: Reader;
-  readonly writer: Writer;
-}
-
 /** At most 100 reasons. Throws InvalidSchema when the schemas are too large to compare. */
-export function compareAvro(pair: Pair, { readerIs }: CompareOptions): Incompatibility[] {
+export function compareAvro(pair: Pair<AvroType>, { readerIs }: CompareOptions): Incompatibility[] {
   const rule = (reason: Reason): string => {
     const { type, toldAs = type, cause } = reason;
     const why = cause === undefined ? "" : `: its ${subjectOf(cause)} ${rule(cause)}`;
@@ -88,7 +83,7 @@ class Resolution {
   #pairs = 0;
   #depth = 0;
 
-  reasons(pair: Pair): readonly Reason[] {
+  reasons(pair: Pair<AvroType>): readonly Reason[] {
     const ofReader = this.#known.get(pair.reader) ?? new Map<AvroType, readonly Reason[]>();
     const known = ofReader.get(pair.writer);
     if (known !== undefined) return known;
@@ -103,7 +98,7 @@ class Resolution {
     return reasons;
   }
 
-  #compare({ reader, writer }: Pair): readonly Reason[] {
+  #compare({ reader, writer }: Pair<AvroType>): readonly Reason[] {
     if (writer.kind === "union")
       return writer.branches.flatMap((branch, i) =>
         this.#below(`/${i}`, { reader, writer: branch }),
@@ -165,7 +160,7 @@ class Resolution {
     });
   }
 
-  #below(path: string, pair: Pair, field?: string): Reason[] {
+  #below(path: string, pair: Pair<AvroType>, field?: string): Reason[] {
     return this.reasons(pair).map((reason) => ({
       ...reason,
       path: path + reason.path,

@@ -1,16 +1,13 @@
 // The changes between two nodes, with paths relative to them. The difference of a pair is worked out once and shared by all
 // that reach the pair, so thirty definitions that each use the next one twice cost thirty comparisons, not 2^30.
 
-import type { CompareOptions } from "../format.ts";
+import type { CompareOptions, Pair as Sides } from "../format.ts";
 import type { WorkLimit } from "../work-limit.ts";
 import { isBreaking, type Change } from "./changes.ts";
 import type { Patterns } from "./patterns.ts";
 import type { Node } from "./schema.ts";
 
-export interface Pair<Side = Node> {
-  readonly writer: Side;
-  readonly reader: Side;
-}
+export type Pair<Side = Node> = Sides<Side>;
 
 /** What all the differences of one comparison share. */
 export interface Comparison {

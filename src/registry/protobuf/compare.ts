@@ -11,13 +11,9 @@ import {
 } from "@bufbuild/protobuf";
 import { Edition, FeatureSet_FieldPresence as Presence } from "@bufbuild/protobuf/wkt";
 
+import type { Pair } from "../format.ts";
 import { WorkLimit } from "../work-limit.ts";
 import { isBreaking, type Change } from "./changes.ts";
-
-interface Pair<Part> {
-  readonly writer: Part;
-  readonly reader: Part;
-}
 
 /** Every change from the writer's file to the reader's, harmless ones too. Each pair of messages is looked at once. */
 export function changesBetween(files: Pair<DescFile>): Change[] {
