@@ -97,6 +97,19 @@ export class InvalidSchema extends Error {
   override readonly name = "InvalidSchema";
 }
 
+/** Fills in {name}, {reader}, {writer}, and {sides}: what each of the two has. */
+export function sentenceOf(
+  template: string,
+  change: Partial<Pair<string | number>> & { readonly name?: string },
+  { readerIs }: CompareOptions,
+): string {
+  const reader = `the ${readerIs} schema`;
+  const writer = `the ${readerIs === "new" ? "old" : "new"} schema`;
+  const sides = `${change.writer ?? "not set"} in ${writer} and ${change.reader} in ${reader}`;
+  const words: Record<string, string> = { name: change.name ?? "", reader, writer, sides };
+  return template.replace(/\{(\w+)\}/g, (_, key: string) => words[key]);
+}
+
 /** The inline tags among the members of an Avro or JSON Schema. */
 export function tagsIn(members: Readonly<Record<string, unknown>>): string[] {
   return [members["confluent:tags"]].flat().filter((tag) => typeof tag === "string");

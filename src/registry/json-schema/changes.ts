@@ -1,7 +1,7 @@
 // The kinds of change between JSON Schemas, under Confluent's names: which of them break a reader under which policy, and a
 // sentence for each that does. A name tells the way from the writer's schema to the reader's.
 
-import type { CompareOptions, Incompatibility } from "../format.ts";
+import { sentenceOf, type CompareOptions, type Incompatibility } from "../format.ts";
 import { reasonsMax } from "../work-limit.ts";
 import { boundNames } from "./schema.ts";
 
@@ -145,13 +145,6 @@ export function explain(changes: readonly Change[], options: CompareOptions): In
 }
 
 function sentence(change: Change, options: CompareOptions): string {
-  const reader = `the ${options.readerIs} schema`;
-  const writer = `the ${options.readerIs === "new" ? "old" : "new"} schema`;
-  const sides = `${change.writer ?? "not set"} in ${writer} and ${change.reader} in ${reader}`;
-  const words: Record<string, string> = { name: change.name ?? "", reader, writer, sides };
-  const reason = breaking.STRICT.get(change.type)!.replace(
-    /\{(\w+)\}/g,
-    (_, key: string) => words[key],
-  );
+  const reason = sentenceOf(breaking.STRICT.get(change.type)!, change, options);
   return `At ${change.path}, ${reason}${change.cause ? `. ${sentence(change.cause, options)}` : ""}`;
 }

@@ -1,6 +1,6 @@
 // The 26 kinds of change between Protobuf schemas, and a sentence for each that breaks a reader.
 
-import type { CompareOptions, Incompatibility } from "../format.ts";
+import { sentenceOf, type CompareOptions, type Incompatibility } from "../format.ts";
 import { reasonsMax } from "../work-limit.ts";
 
 export interface Change {
@@ -44,23 +44,13 @@ const reasons = {
 export const isBreaking = ({ type }: Change): boolean => type in reasons;
 
 /** The changes that break the reader, in words. */
-export function explain(
-  changes: readonly Change[],
-  { readerIs }: CompareOptions,
-): Incompatibility[] {
-  const reader = `the ${readerIs} schema`;
-  const writer = `the ${readerIs === "new" ? "old" : "new"} schema`;
+export function explain(changes: readonly Change[], options: CompareOptions): Incompatibility[] {
   return changes
     .filter(isBreaking)
     .slice(0, reasonsMax)
-    .map((change) => {
-      const { type, path, name } = change;
-      const sides = `${change.writer} in ${writer} and ${change.reader} in ${reader}`;
-      const words: Record<string, string> = { name: `${name} (${path})`, reader, writer, sides };
-      const description = reasons[type as keyof typeof reasons].replace(
-        /\{(\w+)\}/g,
-        (_, key: string) => words[key],
-      );
+    .map(({ type, path, name, ...sides }) => {
+      const reason = reasons[type as keyof typeof reasons];
+      const description = sentenceOf(reason, { ...sides, name: `${name} (${path})` }, options);
       return { errorType: type, path, description };
     });
 }
