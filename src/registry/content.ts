@@ -3,6 +3,7 @@
 import { Buffer } from "node:buffer";
 import { createHash, hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
+import { uuidText } from "../bytes/uuid-text.ts";
 import { readMetadata, readRuleSet, rulesOf, type Rule, type RuleSet } from "./data-contract.ts";
 import { fail } from "./errors.ts";
 import { SCHEMA_TYPES, type Metadata, type SchemaType } from "./format.ts";
@@ -63,13 +64,7 @@ function readReference(value: unknown, at: string): Reference {
 
 /** As it stands in records: in Confluent's order. */
 export function contentJson({ schemaType, references, metadata, ruleSet, schema }: Content) {
-  return {
-    schemaType,
-    references,
-    metadata,
-    ruleSet,
-    schema,
-  };
+  return { schemaType, references, metadata, ruleSet, schema };
 }
 
 /** Equal GUIDs do not prove this: they leave out the type, and MD5 collisions can be made. */
@@ -83,7 +78,7 @@ const present = "\u0001";
 export function guidOf({ schema, references = [], metadata, ruleSet }: Content): string {
   // The usual case, without the cost of a Hash object: a start may fold 100,000 of them.
   if (references.length === 0 && (metadata ?? ruleSet) === undefined)
-    return asUuid(hash("md5", schema));
+    return uuidText(hash("md5", schema, "buffer"));
   const md5 = createHash("md5").update(schema);
   for (const { name, subject, version } of references) {
     const number = Buffer.alloc(4);
@@ -98,17 +93,7 @@ export function guidOf({ schema, references = [], metadata, ruleSet }: Content):
   }
   if (ruleSet !== undefined)
     md5.update([present, ...rulesOf(ruleSet).map(ruleText), ruleSet.enableAt].join(""));
-  return asUuid(md5.digest("hex"));
-}
-
-function asUuid(hex: string): string {
-  return [
-    hex.slice(0, 8),
-    hex.slice(8, 12),
-    hex.slice(12, 16),
-    hex.slice(16, 20),
-    hex.slice(20),
-  ].join("-");
+  return uuidText(md5.digest());
 }
 
 function ruleText(rule: Rule): string {

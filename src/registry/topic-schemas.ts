@@ -23,16 +23,9 @@ export async function firstForeign(
     const subject = subjectOf(topic, part);
     if (at === schemaUsesMax)
       return { index, detail: `at most ${schemaUsesMax} schemas may be used at once` };
-    if (id === null)
-      return {
-        index,
-        detail: `${part} must have a schema of subject ${subject}, got no schema id`,
-      };
-    if (!(await (await schemas()).hasId(subject, id)))
-      return {
-        index,
-        detail: `${part} must have a schema of subject ${subject}, got schema ${id}`,
-      };
+    if (id !== null && (await (await schemas()).hasId(subject, id))) continue;
+    const got = id === null ? "no schema id" : `schema ${id}`;
+    return { index, detail: `${part} must have a schema of subject ${subject}, got ${got}` };
   }
   return null;
 }
