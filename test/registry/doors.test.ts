@@ -281,10 +281,10 @@ test("a GUID that two contexts have is validated and decoded in the topic's own"
   await client.send("trades", { value });
   expect((await copyIn(":.staging:", "SELL")).guid).toBe(guid);
   const path = `/schemas/guids/${String(guid)}?format=resolved`;
+  expect((await ask(`GET /contexts/staging${path}`)).text).toContain("SELL");
   expect([
     await decoded("trades"),
     await failure(client.send("trades", { value })),
     (await ask(`GET ${path}`)).text.includes("BUY"),
-    (await ask(`GET /contexts/staging${path}`)).text.includes("SELL"),
-  ]).toMatchObject([[{ valueJson: "BUY", valueSchemaId: id }], null, true, true]);
+  ]).toMatchObject([[{ valueJson: "BUY", valueSchemaId: id }], null, true]);
 });

@@ -146,11 +146,12 @@ test("a schema is listed once as a referrer, however often it names its target",
 });
 
 test("a query, which may be long, is not searched again for each version of a list", async () => {
-  const searchesWith = async (subject: string) => {
+  const searches = [];
+  for (const subject of ["first", "second"]) {
     await ask(`POST /subjects/${subject}/versions`, { schema: '"int"' });
     using get = spyOn(URLSearchParams.prototype, "get");
     await ask("GET /schemas");
-    return get.mock.calls.length;
-  };
-  expect(await searchesWith("first")).toBe(await searchesWith("second"));
+    searches.push(get.mock.calls.length);
+  }
+  expect(searches[1]).toBe(searches[0]);
 });

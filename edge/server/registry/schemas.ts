@@ -26,10 +26,11 @@ export const schemaOperations: readonly Operation[] = [
 async function getSchema(call: RegistryCall) {
   const wantsMaxId = call.flag("fetchMaxId");
   if (wantsMaxId) await call.registry.current();
-  const { state, found = noSchema(call) } = await call.registry.find(
-    (one) => named(call, one).find(call.shows),
-    call.query.get("subject") ?? "",
-  );
+  const pick = (one: RegistryState) => named(call, one).find(call.shows);
+  const subject = call.query.get("subject") ?? "";
+  const { state, found = noSchema(call) } = await (call.params.guid === undefined
+    ? call.registry.find(pick, subject)
+    : call.registry.findGuid(pick, qualify(subject, call.context)));
   const json = await call.versionJson(state, found);
   const maxId = wantsMaxId ? state.maxIds.get(contextOf(found.subject)) : undefined;
   return { ...json, id: undefined, deleted: undefined, maxId };

@@ -25,7 +25,7 @@ import { recognize, register, retag } from "../../registry/register.ts";
 import { resolveAlias } from "../../registry/scopes.ts";
 import { FairQueue } from "../../fair-queue.ts";
 import type { RegistryState } from "../../registry/state.ts";
-import { qualify, splitSubject } from "../../registry/subject-names.ts";
+import { contextOf, qualify, splitSubject } from "../../registry/subject-names.ts";
 import type { Submission } from "../../registry/submission.ts";
 import { schemasTopic, writerConfig, type Writer } from "../../registry/topic.ts";
 import { versionsWithGuid, versionsWithId } from "../../registry/versions.ts";
@@ -95,6 +95,15 @@ export class Registry implements SchemaLookup {
     return { state, found: pick(state) };
   }
 
+  /** As find(). Another context's copy may refer to other schemas, so it counts only after catching up. */
+  async findGuid(pick: (state: RegistryState) => Version | undefined, subject: string) {
+    const first = await this.find(pick);
+    const context = contextOf(resolveAlias(first.state, subject));
+    if (!first.found?.references || contextOf(first.found.subject) === context) return first;
+    const state = await this.current();
+    return { state, found: pick(state) };
+  }
+
   /** Resolves once it is committed. Rejects with a RegistryError, or a Fault whose sideEffects say if it may be written. */
   async change<K extends Kind>(
     kind: K,
@@ -140,10 +149,12 @@ export class Registry implements SchemaLookup {
   }
 
   async byGuid(guid: string, subject = "", shows?: Shows): Promise<FoundSchema | undefined> {
-    const { state, found } = await this.find((one) =>
-      versionsWithGuid(one, guid, resolveAlias(one, qualify(subject))).find(
-        shownIn(one, subject, shows),
-      ),
+    const { state, found } = await this.findGuid(
+      (one) =>
+        versionsWithGuid(one, guid, resolveAlias(one, qualify(subject))).find(
+          shownIn(one, subject, shows),
+        ),
+      qualify(subject),
     );
     return found && foundSchema(state, found);
   }
