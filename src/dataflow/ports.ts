@@ -120,7 +120,7 @@ export interface ViewRow {
 export function view<V>(table: Flow<V>, spec: View): void {
   const { graph } = table;
   const { name, retentionMs } = spec;
-  if (graph.views.some((other) => other.name === name))
+  if (graph.views.some((other) => other.name.toLowerCase() === name.toLowerCase()))
     throw new TypeError(`Cannot name a view "${name}": another has that name`);
   graph.views.push(spec);
   graph.add({

@@ -317,3 +317,9 @@ describe("what cannot be is refused where it is written", () => {
   ];
   for (const [message, call] of refusals) test(message, () => expect(call).toThrow(message));
 });
+
+test("two views whose names differ in case alone are refused, for they would share their rows", () => {
+  const table = app("twins").table("in");
+  table.view("totals");
+  expect(() => table.view("Totals")).toThrow("another has that name");
+});
