@@ -35,7 +35,7 @@ export interface Serdes {
 export interface Pipe<V> {
   readonly topics: Topics;
   readonly flow: Flow<V>;
-  /** That read the key, for as long as it has not changed. */
+  /** That was named to read the key, for as long as it has not changed. */
   readonly keySerde: Serde<unknown> | undefined;
 }
 
@@ -73,7 +73,7 @@ export class Topics {
         },
       }),
     });
-    return { topics: this, flow, keySerde: key };
+    return { topics: this, flow, keySerde: options.key };
   }
 
   write<K, V>(topic: string, { flow, keySerde }: Pipe<unknown>, options: WriteOptions<K, V>): void {

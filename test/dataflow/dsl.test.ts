@@ -323,3 +323,10 @@ test("two views whose names differ in case alone are refused, for they would sha
   table.view("totals");
   expect(() => table.view("Totals")).toThrow("another has that name");
 });
+
+test("a new key is written as JSON also behind a merge", () => {
+  const { built, orders } = shop();
+  orders.merge(orders.selectKey(({ total }) => ({ total }))).to("out");
+  const written = drive(built).pipe("orders", order(1), { key: "a" }).read("out");
+  expect(written.map(({ key }) => key)).toEqual(['{"total":1}', "a"]);
+});
