@@ -63,9 +63,8 @@ export class Driver {
     this.#app = app;
     this.#options = options;
     this.#now = options.start ?? 0;
-    const { inputs, outputs } = app.topics;
-    for (const { key, value } of [...inputs.values(), ...outputs.values()])
-      for (const serde of [key, value]) serde.schemas?.doWithout();
+    const { serdes, outputs } = app.topics;
+    for (const serde of serdes) serde.schemas?.doWithout();
     for (const topic of outputs.keys()) this.#unread.set(topic, []);
     for (const { name } of app.graph.views) this.#views.set(name, new Map());
     this.#topology = this.#restored();
@@ -180,9 +179,9 @@ export class Driver {
       offset: this.#offset++,
       headers: written.headers ?? [],
     };
-    const source = this.#app.graph.sources.find(({ topic }) => topic === record.topic)!;
+    const source = this.#app.graph.sources.find((one) => one.topic === record.topic && one.timeOf);
     if (this.#options.time !== "highest" && this.#topology.timedTopics.includes(record.topic))
-      this.#topology.advance(source.timeOf?.(record) ?? record.timestamp);
+      this.#topology.advance(source?.timeOf?.(record) ?? record.timestamp);
     this.#topology.process(record);
   }
 }

@@ -41,11 +41,14 @@ export interface Pipe<V> {
 
 export class Topics {
   readonly graph = new Graph();
+  readonly serdes: Serde<unknown>[] = [];
+  /** Each with the serdes that were named first. */
   readonly inputs = new Map<string, Serdes>();
   readonly outputs = new Map<string, Serdes>();
 
   read<K, V>(topic: string, options: ReadOptions<K, V> & { global?: boolean }): Pipe<V> {
     const { key = string() as Serde<K>, value = json<V>(), time, name, global } = options;
+    this.serdes.push(key, value);
     if (!this.inputs.has(topic)) this.inputs.set(topic, { key, value });
     const decode = (record: InputRecord): Change<V> => {
       const itsKey = decoded(key, record.key);
@@ -79,6 +82,7 @@ export class Topics {
   write<K, V>(topic: string, { flow, keySerde }: Pipe<unknown>, options: WriteOptions<K, V>): void {
     const key: Serde<unknown> = options.key ?? keySerde ?? anyKey;
     const value: Serde<unknown> = options.value ?? json();
+    this.serdes.push(key, value);
     if (!this.outputs.has(topic)) this.outputs.set(topic, { key, value });
     sink(flow, {
       name: options.name,

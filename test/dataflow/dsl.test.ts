@@ -330,3 +330,11 @@ test("a new key is written as JSON also behind a merge", () => {
   const written = drive(built).pipe("orders", order(1), { key: "a" }).read("out");
   expect(written.map(({ key }) => key)).toEqual(['{"total":1}', "a"]);
 });
+
+test("of a topic that is read twice, drive() takes stream time from the value, as run() does", () => {
+  const built = app("twice");
+  built.stream("in").to("copy");
+  const timed = built.stream("in", { time: Number });
+  timed.groupByKey().window({ size: 10, grace: 0 }).count().to("out");
+  expect(valuesOf(drive(built).pipe("in", 5, { key: "a", time: 100 }))).toEqual([1]);
+});

@@ -102,10 +102,12 @@ test("subject() reads and writes what another Avro library does, by a node's reg
   expect(() => serde.decode("text")).toThrow("must begin with a schema's id");
 });
 
-test("an app with subjects can be driven without a registry", () => {
+test("an app with subjects can be driven without a registry, also if it names a topic twice", () => {
   const copy = app("copy");
   copy.stream("in", { value: subject("in-value") }).to("out", { value: subject("out-value") });
-  expect(drive(copy).pipe("in", { total: 1 }).read("out")).toMatchObject([{ value: { total: 1 } }]);
+  copy.stream("in", { value: subject("in-value") }).to("out", { value: subject("out-value") });
+  const value = { total: 1 };
+  expect(drive(copy).pipe("in", value).read("out")).toMatchObject([{ value }, { value }]);
 });
 
 test("a whole number in JSON may have 10,000 digits", () => {
