@@ -126,9 +126,11 @@ export class Graph {
 
   /** Sentences that say why the graph cannot run on several shards; none if it can. */
   get needsOneShard(): string[] {
-    return this.nodes.flatMap(({ name, operator }) =>
-      operator.needsOneShard === undefined ? [] : [`${name}: ${operator.needsOneShard}`],
-    );
+    return this.nodes.flatMap(({ name, operator: { inputs, placement, needsOneShard } }) => {
+      const repeats = placement !== undefined && inputs.some((one) => one.placement === "all");
+      const why = repeats ? "each shard would pass on the global table" : needsOneShard;
+      return why === undefined ? [] : [`${name}: ${why}`];
+    });
   }
 
   /** A line for each node with state. State may be read by a graph with the same lines; functions are not compared. */

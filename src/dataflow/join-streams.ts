@@ -34,6 +34,10 @@ export function joinStreams<L, R, V>(
     inputs: [byHash(left), byHash(right)],
     layout: `${type}, ${beforeMs} ms before, ${afterMs} ms after, grace ${graceMs} ms`,
     delayMs: type === "inner" || spec.eager ? 0 : Math.max(beforeMs, afterMs) + graceMs + 1,
+    needsOneShard:
+      type === "outer" && right.placement === "all"
+        ? "its right side is a global table"
+        : undefined,
     start(context, send) {
       const join = new RunningJoin(spec, context, send);
       return [(change) => join.receive("left", change), (change) => join.receive("right", change)];

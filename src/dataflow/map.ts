@@ -21,8 +21,7 @@ export function map<A, B>(
     kind,
     name,
     inputs: [input],
-    ...(rekeys && input.placement !== "all" && { placement: "any" }),
-    needsOneShard: rekeys && input.placement === "all" ? "it regroups a global table" : undefined,
+    ...(rekeys && { placement: "any" }),
     start: (_, send) => [(change: Change<A>) => step(change, send)],
   });
 }

@@ -66,7 +66,7 @@ export function processorOf<K, V, J, W>(
     name,
     inputs: [byKey(input)],
     layout: "",
-    placement: "any",
+    ...(input.placement !== "all" && { placement: "any" }),
     start: (context, send) => [started(processor, context, send)],
   });
 }

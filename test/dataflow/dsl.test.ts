@@ -338,3 +338,22 @@ test("of a topic that is read twice, drive() takes stream time from the value, a
   timed.groupByKey().window({ size: 10, grace: 0 }).count().to("out");
   expect(valuesOf(drive(built).pipe("in", 5, { key: "a", time: 100 }))).toEqual([1]);
 });
+
+test("the changes of a global table are not passed on once for each shard", () => {
+  type Any = Stream<string | null, unknown>;
+  const near = { within: 1, grace: 0 };
+  const steps: Record<string, (everywhere: Any, other: Any) => Any> = {
+    selectKey: (everywhere) => everywhere.selectKey(String),
+    merge: (everywhere, other) => other.merge(everywhere),
+    repartition: (everywhere) => everywhere.repartition(),
+    process: (everywhere) => everywhere.process(({ forward }) => forward),
+    outerJoin: (everywhere, other) => other.outerJoin(everywhere, String, near),
+    leftJoin: (everywhere, other) => other.leftJoin(everywhere, String, near),
+  };
+  const allowed = Object.keys(steps).filter((name) => {
+    const built = app("global");
+    steps[name](built.globalTable("rates").toStream(), built.stream("in")).to("out");
+    return built.graph.needsOneShard.length === 0;
+  });
+  expect(allowed).toEqual(["leftJoin"]);
+});
