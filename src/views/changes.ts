@@ -59,14 +59,10 @@ export function changesIn(
           from,
           set.count,
         ]);
-  const gone =
-    deleted.count === 0
-      ? []
-      : db.all(`SELECT ${offsetAndKey} FROM ${table}_gone ${place}`, [
-          shard,
-          goneFrom,
-          deleted.count,
-        ]);
+  // A key may be back by another shard, whose changes the reader has had already.
+  const stillGone = `SELECT ${offsetAndKey} FROM (SELECT * FROM ${table}_gone ${place}) AS gone
+    WHERE NOT EXISTS (SELECT 1 FROM ${table} WHERE _key = gone._key)`;
+  const gone = deleted.count === 0 ? [] : db.all(stillGone, [shard, goneFrom, deleted.count]);
   const changes = [...rows.map((row) => db.decode(row)), ...gone]
     .filter(([offset]) => Number(offset) < next)
     .sort(([a], [b]) => Number(a) - Number(b))

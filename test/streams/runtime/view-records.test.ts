@@ -155,3 +155,18 @@ test("the ends of all shards are bounded together", () => {
   expect(() => end(20_000)).toThrow("too large");
   db.close();
 });
+
+test("a tail keeps a row that every shard has deleted and set again, as that of a global table", () => {
+  const db = openSqlite(":memory:", "rw");
+  const table = ViewRows.create(db, "v", { name: "v", indexes: [], columns: [] });
+  const tail = new RowTail({ world: new VirtualWorld(), filter: null });
+  const copy = { offsets: [0, 0] };
+  const view = { ...table.shape, db, build: "1", follower: { copy } } as unknown as HeldView;
+  tail.next(view, 0);
+  for (const shard of [1, 0])
+    for (const [offset, row] of [null, { json: "1" }].entries())
+      table.apply({ key: Uint8Array.of(7), row, shard, offset });
+  copy.offsets = [2, 2];
+  expect(tail.next(view, 0)!.rows.at(-1)!.json).toBe("1");
+  db.close();
+});
