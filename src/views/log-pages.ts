@@ -26,6 +26,7 @@ export interface PagesWanted {
 }
 
 const pageBytes = 512 * 1024;
+const searchedPagesMax = 8;
 
 /** A page for each partition. */
 export async function readPages(
@@ -58,6 +59,20 @@ export async function readPages(
   } finally {
     response.release();
   }
+}
+
+/** Of a topic with few records. Its last offsets have none where they have jumped, behind a loss or a restore. */
+export async function lastRecordOf(broker: Broker, topic: string) {
+  const [{ logStartOffset: start, lastStableOffset: end }] = await boundsOf(broker, topic);
+  const pageAt = async (at: number) =>
+    (await readPages(broker, topic, { offsets: [at], waitMs: 0 }))[0];
+  let last = (await pageAt(Math.max(start, end - 1))).records.at(-1);
+  for (let at = last ? end : start, pages = 0; at < end; pages++) {
+    if (pages === searchedPagesMax) return undefined;
+    const { records, nextOffset } = await pageAt(at);
+    [last, at] = [records.at(-1) ?? last, nextOffset];
+  }
+  return last;
 }
 
 /** By partition, with all that was committed before the call. */

@@ -18,7 +18,7 @@ import { pause, type Timer, type World } from "../world.ts";
 import { Pulls, type PullsOptions } from "../sql/pull.ts";
 import { Copy } from "./copy.ts";
 import { Follower } from "./follower.ts";
-import { boundsOf, readPages, topicNamed } from "./log-pages.ts";
+import { boundsOf, lastRecordOf, topicNamed } from "./log-pages.ts";
 import { rowsOf, tailOf, type TailChoice } from "./queries.ts";
 import { topicOfView, type ViewTable } from "./table.ts";
 
@@ -154,12 +154,7 @@ export class Views {
     const { broker } = this.#parts;
     const topic = topicOfView(name);
     if ((await topicNamed(broker, topic)) === null) return null;
-    const [{ logStartOffset, lastStableOffset }] = await boundsOf(broker, topic);
-    const [{ records }] = await readPages(broker, topic, {
-      offsets: [Math.max(logStartOffset, lastStableOffset - 1)],
-      waitMs: 0,
-    });
-    return appIn(records.at(-1)?.value ?? null);
+    return appIn((await lastRecordOf(broker, topic))?.value ?? null);
   }
 
   close(): void {

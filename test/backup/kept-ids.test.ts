@@ -6,46 +6,51 @@ import { connect } from "../../edge/client/client.ts";
 import { planRestore, restore } from "../../src/backup/restore.ts";
 import { app, sum } from "../../src/streams/index.ts";
 import { runTask } from "../../src/streams/runtime/task.ts";
+import { claimOf } from "../../src/streams/runtime/view-row.ts";
 import { systemWorld } from "../../src/world.ts";
 import { newFolder, startSite, watched, type Site } from "./site.ts";
 
 setDefaultTimeout(60_000);
+
+const made = app("shop");
+const totals = made
+  .stream<string, number>("in")
+  .groupByKey()
+  .aggregate(sum((n: number) => n));
+totals.to("out");
+totals.view("totals");
+
+async function add(site: Site, stateFolder: string, record: string) {
+  await site.write("in", [record]);
+  const done = new AbortController();
+  await runTask({
+    app: "shop",
+    graph: made.graph,
+    client: connect(site.url, { token: site.admin }),
+    world: systemWorld,
+    stateFolder,
+    signal: done.signal,
+    owns: () => Promise.resolve(true),
+    log: () => undefined,
+    warn: () => undefined,
+    report: ({ records }) => records > 0 && done.abort(),
+  });
+}
 
 test("an app does not go on from a state file of the lost cluster", async () => {
   using folder = newFolder();
   using states = newFolder();
   await using a = await startSite();
   await using b = await startSite();
-  const made = app("shop");
-  made
-    .stream<string, number>("in")
-    .groupByKey()
-    .aggregate(sum((n: number) => n))
-    .to("out");
-  async function add(site: Site, machine: string, record: string) {
-    await site.write("in", [record]);
-    const done = new AbortController();
-    await runTask({
-      app: "shop",
-      graph: made.graph,
-      client: connect(site.url, { token: site.admin }),
-      world: systemWorld,
-      stateFolder: join(states.path, machine),
-      signal: done.signal,
-      owns: () => Promise.resolve(true),
-      log: () => undefined,
-      warn: () => undefined,
-      report: ({ records }) => records > 0 && done.abort(),
-    });
-  }
+  const [one, two] = ["one", "two"].map((machine) => join(states.path, machine));
   await a.create("in");
-  await add(a, "one", "x=1");
+  await add(a, one, "x=1");
   await a.backUp(folder);
-  await add(a, "one", "x=100");
+  await add(a, one, "x=100");
   await b.run(`restore ${folder.path} --yes --keep-id`);
-  await add(b, "two", "x=2");
-  await add(b, "two", "y=1");
-  await add(b, "one", "x=4");
+  await add(b, two, "x=2");
+  await add(b, two, "y=1");
+  await add(b, one, "x=4");
   expect((await b.read("out")).at(-1)).toEndWith(" x=7");
 });
 
@@ -156,4 +161,19 @@ test("a restore that is run again says where --jump-offsets is missing, or comes
   await restore(parts, await planRestore(b.cluster, manifest, wish)).catch(String);
   expect((await b.run(line)).err).toContain("half without --jump-offsets");
   expect((await b.run(`${line} --jump-offsets`)).code).toBe(0);
+});
+
+test("a view's name leads to its app behind a jump", async () => {
+  using folder = newFolder();
+  using state = newFolder();
+  await using a = await startSite();
+  await using b = await startSite();
+  await a.create("in");
+  await add(a, state.path, "x=1");
+  await a.backUp(folder);
+  await b.run(`restore ${folder.path} --yes --keep-id --jump-offsets`);
+  expect([
+    await (await b.send(b.admin, "GET /v1/views/totals")).json(),
+    await claimOf(connect(b.url, { token: b.admin }), "view.totals"),
+  ]).toMatchObject([{ rows: [{ key: "x", value: 1 }] }, { app: "shop" }]);
 });

@@ -123,11 +123,11 @@ export async function claimOf(
   topic: string,
   signal?: AbortSignal,
 ): Promise<{ app: string | null; nextOffset: number }> {
-  const { records, partitions } = await client.read(topic, {
-    from: { last: 1 },
-    ...(signal && { signal }),
-  });
-  return { app: appIn(records[0]?.value ?? null), nextOffset: partitions[0].nextOffset };
+  const one = { maxRecords: 1, ...(signal && { signal }) };
+  const { records, partitions } = await client.read(topic, { ...one, from: { last: 1 } });
+  // `last` counts offsets, which jump behind a loss or a restore.
+  const claim = records.at(0) ?? (await client.readBackwards(topic, one)).records.at(0);
+  return { app: appIn(claim?.value ?? null), nextOffset: partitions[0].nextOffset };
 }
 
 /** null: the record is no claim. */
