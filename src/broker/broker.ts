@@ -105,6 +105,8 @@ export interface TopicView {
   /** Retention takes records that are older; null: it heeds no age. */
   readonly retentionMs: number | null;
   readonly compacted: boolean;
+  /** delete.retention.ms, if it is compacted. */
+  readonly tombstoneMs?: number;
   /** As in TopicDescription. */
   readonly restoredAt?: number;
   /** This very call created the topic. */

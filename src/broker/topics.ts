@@ -81,6 +81,7 @@ export class Topic {
       schemas: this.#settings.schemas,
       retentionMs: this.#settings.deletes ? this.#settings.retentionMs : null,
       compacted: this.#settings.compaction !== null,
+      tombstoneMs: this.#settings.compaction?.tombstoneMs,
       timestampType: this.#settings.timestampType,
       timestampBeforeMaxMs: this.#settings.timestampBeforeMaxMs,
       timestampAfterMaxMs: this.#settings.timestampAfterMaxMs,

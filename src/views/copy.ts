@@ -35,8 +35,12 @@ interface CopyState {
   defined: { readonly text: string; readonly offset: number };
   /** When it last reached the changelog's end, or was empty; ms since the Unix epoch. */
   endSeenAt: number;
+  /** trustMsOf() at that time: a longer retention brings no tombstone back. Older files lack it. */
+  trustMs?: number | undefined;
   views: readonly RowsState[];
 }
+
+type Sighting = Pick<CopyState, "trustMs"> & { readonly now: number };
 
 /** Deleted keys are remembered for so many offsets. */
 export const goneOffsets = 200_000;
@@ -95,9 +99,13 @@ export class Copy {
     return this.#state.endSeenAt;
   }
 
+  get trustMs(): number {
+    return this.#state.trustMs ?? Infinity;
+  }
+
   /** Written with the next rows. */
-  set endSeenAt(time: number) {
-    this.#state.endSeenAt = time;
+  sawEnd({ now, trustMs }: Sighting): void {
+    [this.#state.endSeenAt, this.#state.trustMs] = [now, trustMs];
   }
 
   get asOf(): AsOf {
@@ -114,12 +122,12 @@ export class Copy {
   }
 
   /** Empty, and at the start of each of so many partitions. */
-  begin({ shards, now }: { readonly shards: number; readonly now: number }): void {
+  begin({ shards, ...sighting }: Sighting & { readonly shards: number }): void {
     this.builds += 1;
     this.#write(() => {
       this.#define({ text: "[]", offset: -1 });
       this.#state.shards = Array.from({ length: shards }, atStart);
-      this.#state.endSeenAt = now;
+      this.sawEnd(sighting);
     });
   }
 

@@ -7,7 +7,7 @@
 // for ten minutes; the copy stays.
 
 import type { Broker } from "../broker/broker.ts";
-import { Fault, granted } from "../errors.ts";
+import { Fault } from "../errors.ts";
 import { tags, trustMsOf } from "../streams/runtime/changelog-format.ts";
 import { Bell } from "../streams/runtime/waiting.ts";
 import { nextTurn, pause, type World } from "../world.ts";
@@ -37,8 +37,6 @@ const damagedAgainMs = 30_000;
 
 export class Follower {
   readonly copy: Copy;
-  /** See trustMsOf(). */
-  trustMs = 0;
   /** Rings after each slice. */
   readonly applied: Bell;
   readonly #parts: FollowerParts;
@@ -85,9 +83,16 @@ export class Follower {
     return this.#parts.broker.topics.withId(this.copy.topicId) === null;
   }
 
+  /** By the changelog's configs as they are now. */
+  get trustMs(): number {
+    const { broker, topic } = this.#parts;
+    return trustMsOf(broker.topics.named(topic)?.tombstoneMs);
+  }
+
   get #isTrusted(): boolean {
     const { world, shards } = this.#parts;
-    return this.copy.offsets.length === shards && world.now() - this.copy.endSeenAt < this.trustMs;
+    const { endSeenAt, trustMs, offsets } = this.copy;
+    return offsets.length === shards && world.now() - endSeenAt < Math.min(trustMs, this.trustMs);
   }
 
   #admits(ends: readonly number[]): boolean {
@@ -127,7 +132,8 @@ export class Follower {
       } catch (error) {
         this.#trouble = error;
         // The log is shorter than the copy: records were lost.
-        if (error instanceof Fault && error.code === "offset_out_of_range") this.copy.endSeenAt = 0;
+        if (error instanceof Fault && error.code === "offset_out_of_range")
+          this.copy.sawEnd({ now: 0 });
         const restMs = error instanceof Fault ? 4 * againMs : damagedAgainMs;
         if (!this.isDeleted) await pause(world, restMs, closing);
       }
@@ -138,33 +144,23 @@ export class Follower {
 
   async #readOn(): Promise<void> {
     const { broker, world, closing, topic, shards } = this.#parts;
-    this.#readTrust();
-    if (!this.#isTrusted) await this.#alone(() => this.copy.begin({ shards, now: world.now() }));
+    const sighting = () => ({ now: world.now(), trustMs: this.trustMs });
+    if (this.trustMs < trustMsMin) {
+      this.copy.sawEnd({ now: 0 });
+      const detail = `Raise the delete.retention.ms of ${topic}: deletions may be gone before they are read`;
+      throw new Fault("invalid_config", detail);
+    }
+    if (!this.#isTrusted) await this.#alone(() => this.copy.begin({ shards, ...sighting() }));
     this.applied.ring();
     const pages = await readPages(broker, topic, {
       offsets: this.copy.offsets,
       waitMs: 20_000,
       signal: closing,
     });
-    if (this.isDeleted) return;
-    this.#readTrust();
-    if (!this.#isTrusted) return;
+    if (this.isDeleted || !this.#isTrusted) return;
     for (const page of pages) if (!(await this.#apply(page))) return;
     if (pages.every(({ nextOffset, endOffset }) => nextOffset >= endOffset))
-      this.copy.endSeenAt = world.now();
-  }
-
-  /** A follower lives as long as its node, and the topic may be altered meanwhile. */
-  #readTrust(): void {
-    const { broker, topic } = this.#parts;
-    const { configs } = granted(broker.topics.describe(topic));
-    // A longer retention brings no tombstone back.
-    if (this.trustMs > 0 && !this.#isTrusted) this.copy.endSeenAt = 0;
-    this.trustMs = trustMsOf(configs.find(({ name }) => name === "delete.retention.ms")?.value);
-    if (this.trustMs >= trustMsMin) return;
-    this.copy.endSeenAt = 0;
-    const detail = `Raise the delete.retention.ms of ${topic}: deletions may be gone before they are read`;
-    throw new Fault("invalid_config", detail);
+      this.copy.sawEnd(sighting());
   }
 
   /** False: the copy is elsewhere now. */

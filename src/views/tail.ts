@@ -70,7 +70,7 @@ export class RowTail implements Tail {
   }
 
   next(view: HeldView, keptBytesMax: number): TailEvent | null {
-    const ends = view.follower.copy.offsets;
+    const { offsets: ends, endSeenAt, trustMs } = view.follower.copy;
     const isFirst = this.#build === "";
     if (isFirst) this.#resume(view);
     const hasMissed = ends.some(
@@ -87,17 +87,18 @@ export class RowTail implements Tail {
     const within = kind === "rows" ? "" : undefined;
     const cursor = this.hasMore
       ? within
-      : [view.table, view.follower.copy.endSeenAt, ...this.#offsets].join(".");
+      : [view.table, endSeenAt, Math.floor(trustMs), ...this.#offsets].join(".");
     return { kind, rows, more: this.hasMore, asOf: view.asOf, cursor };
   }
 
   #resume({ table, build, follower: { copy, trustMs } }: HeldView): void {
     const [name, ...numbers] = (this.#given ?? "").split(".");
-    const [seenAt, ...offsets] = numbers.map(Number);
+    const [seenAt, trustedMs, ...offsets] = numbers.map(Number);
     const fits =
       offsets.length === copy.offsets.length && copy.offsets.every((end, at) => offsets[at] <= end);
     // A copy that was made later than that may never have heard of the deletions.
-    if (name !== table || !fits || !(copy.endSeenAt - seenAt < trustMs)) return;
+    const isRecent = copy.endSeenAt - seenAt < Math.min(trustedMs, trustMs);
+    if (name !== table || !fits || !isRecent) return;
     [this.#build, this.#offsets, this.#goneFrom, this.#isNew] = [
       build,
       offsets,

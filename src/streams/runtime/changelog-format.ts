@@ -60,7 +60,7 @@ export const namesOf = (app: string) =>
   }) as const;
 
 /** Who has not seen a changelog's end for longer may have missed tombstones that are gone. */
-export const trustMsOf = (deleteRetentionMs: string | undefined): number =>
+export const trustMsOf = (deleteRetentionMs: string | number | undefined): number =>
   Number(deleteRetentionMs ?? defaultDeleteRetentionMs) / 2;
 
 export const defaultDeleteRetentionMs = 7 * 24 * 3_600_000;

@@ -6,6 +6,7 @@ import { Progress } from "../../../src/streams/runtime/progress.ts";
 import { Copy } from "../../../src/views/copy.ts";
 import { Follower } from "../../../src/views/follower.ts";
 import { systemWorld } from "../../../src/world.ts";
+import { LiveView } from "./live-view.ts";
 import { dealtWith, readAll, Rig, until } from "./rig.ts";
 
 function copying(...topics: string[]) {
@@ -146,12 +147,34 @@ test.each([
     await rig.broker.fetch("/v1/views/rows");
     await rig.client.admin.alterConfigs("bank-changelog", { "delete.retention.ms": now });
     const copy = begins.mock.contexts[0] as Copy;
-    copy.endSeenAt -= 7_200_000;
+    copy.sawEnd({ now: copy.endSeenAt - 7_200_000, trustMs: copy.trustMs });
     await rig.broker.send("in", { key: "k", value: 1 });
     await until("the row", () => copy.asOf.offsets["in"]?.[0] === 1);
     expect(copy.builds).toBe(2);
   },
 );
+
+test("a longer delete.retention.ms revives neither a copy on the disk nor a cursor", async () => {
+  await using rig = await Rig.start({ storage: "disk" });
+  const made = app("bank");
+  made.table("in").view("rows");
+  await rig.broker.send("in", { key: "k", value: 1 });
+  const task = rig.run({ graph: made.graph });
+  await dealtWith(task, 1);
+  await task.stop();
+  await rig.client.admin.alterConfigs("bank-changelog", { "delete.retention.ms": 3_600_000 });
+  await using live = new LiveView({ url: () => `${rig.broker.url}/v1/views/rows/tail` });
+  await until("the row", () => live.rows.length === 1);
+  await live.disconnect();
+  await rig.broker.restart();
+
+  using _ = spyOn(systemWorld, "now").mockImplementation(() => Date.now() + 7_200_000);
+  await rig.client.admin.alterConfigs("bank-changelog", { "delete.retention.ms": 86_400_000 });
+  using begins = spyOn(Copy.prototype, "begin");
+  live.connect();
+  await until("an event", () => live.events.length > 1);
+  expect([begins.mock.calls.length, live.events[1].kind]).toEqual([1, "rows"]);
+});
 
 test("a changelog that keeps no tombstones does not hang the node", async () => {
   await using rig = await Rig.start();

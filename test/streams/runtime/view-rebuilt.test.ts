@@ -30,7 +30,7 @@ test.each(["", "?limit=5"])(
         records: page.records.filter(({ key }) => !Buffer.from(key).includes("mug")),
       })),
     );
-    (begins.mock.contexts[0] as Copy).endSeenAt = 0;
+    (begins.mock.contexts[0] as Copy).sawEnd({ now: 0 });
     await rig.broker.send("products", [{ key: "mug", value: null }]);
     await until("the deletion", () => live.rows.length < 3);
     expect(live.rows.map(({ key }) => key)).toEqual(["cup", "kettle"]);
