@@ -154,7 +154,7 @@ export class Follower {
     this.applied.ring();
     const pages = await readPages(broker, topic, {
       offsets: this.copy.offsets,
-      waitMs: 20_000,
+      waitMs: Math.min(20_000, Math.ceil(this.trustMs / 2)),
       signal: closing,
     });
     if (this.isDeleted || !this.#isTrusted) return;

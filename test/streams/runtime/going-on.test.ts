@@ -5,6 +5,7 @@ import { app, sum } from "../../../src/streams/index.ts";
 import { Progress } from "../../../src/streams/runtime/progress.ts";
 import { Copy } from "../../../src/views/copy.ts";
 import { Follower } from "../../../src/views/follower.ts";
+import * as log from "../../../src/views/log-pages.ts";
 import { systemWorld } from "../../../src/world.ts";
 import { LiveView } from "./live-view.ts";
 import { dealtWith, readAll, Rig, until } from "./rig.ts";
@@ -188,6 +189,9 @@ test("a changelog that keeps no tombstones does not hang the node", async () => 
   const follower = enters.mock.contexts[0] as Follower;
   const refusal = await follower.enter([], AbortSignal.abort()).catch(String);
   expect(refusal).toContain("Raise the delete.retention.ms");
-  await rig.client.admin.alterConfigs("bank-changelog", { "delete.retention.ms": 3_600_000 });
+  using reads = spyOn(log, "readPages");
+  await rig.client.admin.alterConfigs("bank-changelog", { "delete.retention.ms": 10_000 });
   expect((await answer).status).toBe(200);
+  // Else the copy expires while it waits for records.
+  expect(reads.mock.calls[0][2].waitMs).toBeLessThan(follower.trustMs);
 });
