@@ -53,16 +53,17 @@ const jsonMax = { chars: 4 * 1_048_576, brackets: 100_000 };
 const endsCharsMax = 8 * 1_048_576;
 
 export class Copy {
-  readonly topicId: string;
+  /** Of its changelog. The names of its tables have it, and so have cursors. */
+  readonly incarnation: string;
   /** How often it has begun anew. Each time it forgets deletions, though its tables get the same names. */
   builds = 0;
   readonly #db: Connection;
   #state!: CopyState;
   #views = new Map<string, ViewRows>();
 
-  constructor(db: Connection, topicId: string) {
+  constructor(db: Connection, incarnation: string) {
     this.#db = db;
-    this.topicId = topicId;
+    this.incarnation = incarnation;
     this.#load();
   }
 
@@ -72,10 +73,10 @@ export class Copy {
       `CREATE TABLE IF NOT EXISTS copies (topic_id TEXT PRIMARY KEY, state TEXT) WITHOUT ROWID`,
     );
     for (const row of db.all(`SELECT ${hexIfText("sql")} FROM sqlite_schema`)) db.decode(row);
-    for (const topicId of Copy.listed(db)) void new Copy(db, topicId);
+    for (const incarnation of Copy.listed(db)) void new Copy(db, incarnation);
   }
 
-  /** The ids of the changelogs that have a copy in the file. */
+  /** The incarnations of the changelogs that have a copy in the file. */
   static listed(db: Connection): string[] {
     return db
       .all(`SELECT ${hexIfText("topic_id")} FROM copies`)
@@ -169,7 +170,7 @@ export class Copy {
 
   drop(): void {
     this.#write(() => this.#define({ text: "[]", offset: -1 }));
-    this.#db.run("DELETE FROM copies WHERE topic_id = ?", [this.topicId]);
+    this.#db.run("DELETE FROM copies WHERE topic_id = ?", [this.incarnation]);
   }
 
   #applyRow(shard: number, record: LoggedRecord): void {
@@ -189,7 +190,7 @@ export class Copy {
     const definitions = definitionsIn(defined.text);
     for (const rows of this.#views.values()) rows.drop();
     this.#state.defined = defined;
-    const prefix = `v${this.topicId.replaceAll("-", "")}_${defined.offset}`;
+    const prefix = `v${this.incarnation.replaceAll("-", "")}_${defined.offset}`;
     this.#views = new Map(
       definitions.map((one, at) => [
         one.name.toLowerCase(),
@@ -204,7 +205,7 @@ export class Copy {
       const result = change();
       this.#state.views = [...this.#views.values()].map(({ state }) => state);
       this.#db.run("INSERT OR REPLACE INTO copies VALUES (?, ?)", [
-        this.topicId,
+        this.incarnation,
         JSON.stringify(this.#state),
       ]);
       this.#db.exec("COMMIT");
@@ -218,7 +219,7 @@ export class Copy {
 
   #load(): void {
     const sql = `SELECT ${hexIfText("state")} FROM copies WHERE topic_id = ?`;
-    const [text] = this.#db.decode(this.#db.get(sql, [this.topicId]) ?? [null]);
+    const [text] = this.#db.decode(this.#db.get(sql, [this.incarnation]) ?? [null]);
     const empty = { shards: [], defined: { text: "[]", offset: -1 }, endSeenAt: 0, views: [] };
     try {
       this.#state = text === null ? empty : (parseAnyNames(String(text)) as CopyState);

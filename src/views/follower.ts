@@ -12,7 +12,7 @@ import { tags, trustMsOf } from "../streams/runtime/changelog-format.ts";
 import { Bell } from "../streams/runtime/waiting.ts";
 import { nextTurn, pause, type World } from "../world.ts";
 import type { Copy, LoggedRecord } from "./copy.ts";
-import { readPages, type LogPage } from "./log-pages.ts";
+import { isGone, readPages, type LogPage } from "./log-pages.ts";
 import { TooNarrow } from "./rows.ts";
 
 export interface FollowerParts {
@@ -80,7 +80,7 @@ export class Follower {
   }
 
   get isDeleted(): boolean {
-    return this.#parts.broker.topics.withId(this.copy.topicId) === null;
+    return isGone(this.#parts.broker, this.copy.incarnation);
   }
 
   /** By the changelog's configs as they are now. */

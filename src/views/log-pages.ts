@@ -5,6 +5,7 @@ import type { Broker, TopicView } from "../broker/broker.ts";
 import { granted } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { isControlAt } from "../records/control-batch.ts";
+import { incarnationOf } from "../records/incarnation.ts";
 import { openRecords } from "../records/record-iterator.ts";
 import { rotate } from "../rotation.ts";
 import type { LoggedRecord } from "./copy.ts";
@@ -26,6 +27,7 @@ export interface PagesWanted {
 }
 
 const pageBytes = 512 * 1024;
+const topicIdChars = 36;
 const searchedPagesMax = 8;
 
 /** A page for each partition. */
@@ -84,6 +86,11 @@ export async function boundsOf(broker: Broker, topic: string) {
 export async function topicNamed(broker: Broker, name: string): Promise<TopicView | null> {
   granted(await catchUpWith(broker, [{ topic: name }]));
   return broker.topics.named(name);
+}
+
+export function isGone(broker: Broker, incarnation: string): boolean {
+  const topic = broker.topics.withId(incarnation.slice(0, topicIdChars));
+  return topic === null || incarnationOf(topic) !== incarnation;
 }
 
 function recordsIn(

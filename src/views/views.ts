@@ -12,13 +12,14 @@ import type { Broker } from "../broker/broker.ts";
 import type { Tail, TailEvent } from "./tail.ts";
 import { Fault, isDamaged, stoppingFault } from "../errors.ts";
 import { openSqlite, type Connection } from "../journal/sqlite.ts";
+import { incarnationOf } from "../records/incarnation.ts";
 import { namesOf } from "../streams/runtime/changelog-format.ts";
 import { appIn } from "../streams/runtime/view-row.ts";
 import { pause, type Timer, type World } from "../world.ts";
 import { Pulls, type PullsOptions } from "../sql/pull.ts";
 import { Copy } from "./copy.ts";
 import { Follower } from "./follower.ts";
-import { boundsOf, lastRecordOf, topicNamed } from "./log-pages.ts";
+import { boundsOf, isGone, lastRecordOf, topicNamed } from "./log-pages.ts";
 import { rowsOf, tailOf, type TailChoice } from "./queries.ts";
 import { topicOfView, type ViewTable } from "./table.ts";
 
@@ -51,7 +52,7 @@ export class Views {
   readonly #parts: ViewsParts;
   readonly #db: Connection;
   readonly #closing = new AbortController();
-  /** By the changelog's id. */
+  /** By the changelog's incarnation. */
   readonly #followers = new Map<string, Follower>();
   #sweeper: Timer;
   #tails = 0;
@@ -79,7 +80,7 @@ export class Views {
     const found = await Promise.all(names.map((name) => this.#find(name)));
     // In one order, or two readers could each hold the copy that the other waits for.
     const wanted = [...new Map(found.map((one) => [one.follower, one.ends]))].sort(([a], [b]) =>
-      a.copy.topicId.localeCompare(b.copy.topicId),
+      a.copy.incarnation.localeCompare(b.copy.incarnation),
     );
     const entered: Follower[] = [];
     try {
@@ -199,15 +200,16 @@ export class Views {
     const app = await this.appOf(name);
     const changelog = app === null ? null : await topicNamed(broker, namesOf(app).changelog);
     if (changelog === null) throw notFound(name);
-    const { name: topic, topicId, partitions: shards } = changelog;
+    const { name: topic, partitions: shards } = changelog;
+    const id = incarnationOf(changelog);
     const ends = (await boundsOf(broker, topic)).map((one) => one.lastStableOffset);
     const closing = this.#closing.signal;
     if (closing.aborted) throw stoppingFault();
-    if (!this.#followers.has(topicId)) {
-      const copy = new Copy(this.#db, topicId);
-      this.#followers.set(topicId, new Follower({ broker, world, closing, copy, topic, shards }));
+    if (!this.#followers.has(id)) {
+      const copy = new Copy(this.#db, id);
+      this.#followers.set(id, new Follower({ broker, world, closing, copy, topic, shards }));
     }
-    return { follower: this.#followers.get(topicId)!, ends };
+    return { follower: this.#followers.get(id)!, ends };
   }
 
   #tableOf(name: string, follower: Follower): HeldView {
@@ -228,14 +230,10 @@ export class Views {
         );
     });
     despiteDisk(() => {
-      for (const topicId of Copy.listed(this.#db)) {
-        if (
-          broker.topics.withId(topicId) !== null ||
-          this.#followers.get(topicId)?.isUnused === false
-        )
-          continue;
-        this.#followers.delete(topicId);
-        new Copy(this.#db, topicId).drop();
+      for (const id of Copy.listed(this.#db)) {
+        if (!isGone(broker, id) || this.#followers.get(id)?.isUnused === false) continue;
+        this.#followers.delete(id);
+        new Copy(this.#db, id).drop();
       }
     });
   }

@@ -8,6 +8,8 @@ import { app, sum } from "../../src/streams/index.ts";
 import { runTask } from "../../src/streams/runtime/task.ts";
 import { claimOf } from "../../src/streams/runtime/view-row.ts";
 import { systemWorld } from "../../src/world.ts";
+import { LiveView } from "../streams/runtime/live-view.ts";
+import { until } from "../streams/runtime/rig.ts";
 import { newFolder, startSite, watched, type Site } from "./site.ts";
 
 setDefaultTimeout(60_000);
@@ -37,7 +39,7 @@ async function add(site: Site, stateFolder: string, record: string) {
   });
 }
 
-test("an app does not go on from a state file of the lost cluster", async () => {
+test("neither an app's state file nor a view's cursor of the lost cluster goes on", async () => {
   using folder = newFolder();
   using states = newFolder();
   await using a = await startSite();
@@ -47,9 +49,18 @@ test("an app does not go on from a state file of the lost cluster", async () => 
   await add(a, one, "x=1");
   await a.backUp(folder);
   await add(a, one, "x=100");
+  let { url } = a;
+  const headers = { authorization: `Bearer ${a.admin}` };
+  await using live = new LiveView({ url: () => `${url}/v1/views/totals/tail`, headers });
+  await until("the row", () => live.rows.length === 1);
+  await live.disconnect();
   await b.run(`restore ${folder.path} --yes --keep-id`);
   await add(b, two, "x=2");
   await add(b, two, "y=1");
+  [url, headers.authorization] = [b.url, `Bearer ${b.admin}`];
+  live.connect();
+  await until("both rows", () => live.rows.length === 2);
+  expect(live.rows).toContainEqual({ key: "x", value: 3 });
   await add(b, one, "x=4");
   expect((await b.read("out")).at(-1)).toEndWith(" x=7");
 });
