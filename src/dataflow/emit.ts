@@ -5,10 +5,10 @@
 //   "final"   a window's last result, when the window has closed
 //   waitMs    a row's net change, once stream time is so far past the first change that was held back
 
-import type { Change, Receiver } from "./change.ts";
+import { withValues, type Change, type Receiver } from "./change.ts";
 import { Deadlines } from "./clock.ts";
 import type { Closing, Context, Flow, Named } from "./graph.ts";
-import { rowBytes, type KeyBytes } from "./key-bytes.ts";
+import { rowBytes } from "./key-bytes.ts";
 
 export interface EmitOptions extends Named {
   /** Default: the topology's `changes`. */
@@ -74,12 +74,11 @@ function afterWait<V>(waitMs: number, context: Context, send: Receiver<V>): Rece
   const held = context.rows<Change<V>>();
   const waits = new Deadlines(context.rows<true>("waits"));
   const release = (now: number): void => {
-    for (const [id] of waits.takeDue(now)) send(taken(id));
-  };
-  const taken = (id: KeyBytes): Change<V> => {
-    const change = held.get(id)!;
-    held.set(id, undefined);
-    return change;
+    for (const [id] of waits.takeDue(now)) {
+      const change = held.get(id)!;
+      held.set(id, undefined);
+      send(change);
+    }
   };
   const clock = context.clock(release);
   return (change) => {
@@ -94,7 +93,5 @@ function afterWait<V>(waitMs: number, context: Context, send: Receiver<V>): Rece
 
 /** Two changes of a row as one. */
 function combined<V>(first: Change<V> | undefined, last: Change<V>): Change<V> {
-  if (first === undefined) return last;
-  const { key, after, time, window, headers } = last;
-  return { key, before: first.before, after, time, window, headers };
+  return first === undefined ? last : withValues(last, first.before, last.after);
 }

@@ -119,9 +119,7 @@ export class Graph {
 
   /** The nodes at which changes go to the shard of their key: each needs a topic, if there are several shards. */
   get repartitions(): string[] {
-    return this.nodes
-      .filter((node) => node.operator.kind === "repartition")
-      .map(({ name }) => name);
+    return this.nodes.filter(isRepartition).map(({ name }) => name);
   }
 
   /** Sentences that say why the graph cannot run on several shards; none if it can. */
@@ -135,31 +133,27 @@ export class Graph {
 
   /** A line for each node with state. State may be read by a graph with the same lines; functions are not compared. */
   fingerprint(): string {
-    const lines = this.nodes
-      .filter(({ operator }) => operator.layout !== undefined)
-      .map((node) => {
-        const { kind, layout, inputs } = node.operator;
-        const origins = inputs.map((input) => originsOf(input).join(", "));
-        return `${node.name}: ${kind}(${layout}) of ${origins.join(" and ")}`;
-      });
+    const lines = this.nodes.filter(hasState).map((node) => {
+      const { kind, layout, inputs } = node.operator;
+      const origins = inputs.map((input) => originsOf(input).join(", "));
+      return `${node.name}: ${kind}(${layout}) of ${origins.join(" and ")}`;
+    });
     return lines.sort().join("\n");
   }
 
   /** A line for each of `repartitions`. With other lines, records on their way reach another step, or state lies at another shard. */
   routes(): string[] {
-    const stateful = this.nodes.filter(({ operator }) => operator.layout !== undefined);
-    return this.nodes
-      .filter(({ operator }) => operator.kind === "repartition")
-      .map((node) => {
-        const fed = stateful.filter((one) => isFedBy(one, node)).map(({ name }) => name);
-        const origins = [...new Set(originsOf(node))].sort().join(", ");
-        return `${node.name}: between shards, from ${origins} to ${fed.sort().join(", ") || "outputs"}`;
-      });
+    const stateful = this.nodes.filter(hasState);
+    return this.nodes.filter(isRepartition).map((node) => {
+      const fed = stateful.filter((one) => isFedBy(one, node)).map(({ name }) => name);
+      const origins = [...new Set(originsOf(node))].sort().join(", ");
+      return `${node.name}: between shards, from ${origins} to ${fed.sort().join(", ") || "outputs"}`;
+    });
   }
 
   /** A line for each node: its name, what it does, and where its input comes from. */
   describe(): string {
-    const nodes = this.nodes.filter(({ operator }) => operator.kind !== "repartition");
+    const nodes = this.nodes.filter((node) => !isRepartition(node));
     const width = Math.max(...nodes.map(({ name }) => name.length));
     const lines = nodes.map(({ name, operator: { kind, detail, layout, inputs } }) => {
       const does = [kind, detail ?? layout, layout === undefined ? "" : "[state]"];
@@ -179,6 +173,9 @@ export class Graph {
   }
 }
 
+const hasState = ({ operator }: Flow): boolean => operator.layout !== undefined;
+const isRepartition = ({ operator }: Flow): boolean => operator.kind === "repartition";
+
 /** The nearest topics and nodes with state that feed a flow. */
 function originsOf({ name, operator }: Flow): string[] {
   if (operator.inputs.length === 0) return [operator.detail ?? name];
@@ -188,7 +185,7 @@ function originsOf({ name, operator }: Flow): string[] {
 /** With no state in between. */
 function isFedBy({ operator }: Flow, origin: Flow): boolean {
   return operator.inputs.some(
-    (input) => input === origin || (input.operator.layout === undefined && isFedBy(input, origin)),
+    (input) => input === origin || (!hasState(input) && isFedBy(input, origin)),
   );
 }
 

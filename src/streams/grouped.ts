@@ -78,12 +78,10 @@ export class WindowedStream<K, V> extends Groups<K, V> {
   protected fold(given: Aggregate<V, unknown>, options: Named): Table<K, unknown> {
     const { flow } = this.pipe;
     const spec = { ...aggregatorOf(given), ...options };
-    if (this.#windows === undefined)
-      return tableOf({ ...this.pipe, flow: aggregate(flow, spec) }, given);
-    return tableOf(
-      { ...this.pipe, flow: window(flow, this.#windows, spec), keySerde: undefined },
-      given,
-    );
+    const totals = this.#windows
+      ? { flow: window(flow, this.#windows, spec), keySerde: undefined }
+      : { flow: aggregate(flow, spec) };
+    return tableOf({ ...this.pipe, ...totals }, given);
   }
 }
 

@@ -93,13 +93,8 @@ export class Table<K, V> {
     join: Joiner<V | null, R | null, K, W>,
     options?: Named,
   ): Table<K, Some<W>> {
-    return this.#then(
-      joinTables(this.byWholeKey(), other.byWholeKey(), {
-        ...options,
-        type: "outer",
-        join: joinerOf(join),
-      }),
-    );
+    const spec = { ...options, type: "outer", join: joinerOf(join) } as const;
+    return this.#then(joinTables(this.byWholeKey(), other.byWholeKey(), spec));
   }
 
   /**

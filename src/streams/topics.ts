@@ -65,14 +65,9 @@ export class Topics {
       timeOf: time && ((record) => decode(record).time),
       ...((key.schemas ?? value.schemas) && {
         async prepare(records, registry) {
-          await key.schemas?.prepareToRead(
-            records.flatMap(({ key }) => key ?? []),
-            registry,
-          );
-          await value.schemas?.prepareToRead(
-            records.flatMap(({ value }) => value ?? []),
-            registry,
-          );
+          const all = (part: "key" | "value") => records.flatMap((record) => record[part] ?? []);
+          await key.schemas?.prepareToRead(all("key"), registry);
+          await value.schemas?.prepareToRead(all("value"), registry);
         },
       }),
     });
