@@ -42,6 +42,7 @@ interface CopyState {
 
 type Sighting = Pick<CopyState, "trustMs"> & { readonly now: number };
 
+const noViews = { text: "[]", offset: -1 };
 /** Deleted keys are remembered for so many offsets. */
 export const goneOffsets = 200_000;
 /** Of one app, whose tables are made in one turn. Only SQL declares columns, and for one view. */
@@ -126,7 +127,7 @@ export class Copy {
   begin({ shards, ...sighting }: Sighting & { readonly shards: number }): void {
     this.builds += 1;
     this.#write(() => {
-      this.#define({ text: "[]", offset: -1 });
+      this.#define(noViews);
       this.#state.shards = Array.from({ length: shards }, atStart);
       this.sawEnd(sighting);
     });
@@ -169,7 +170,7 @@ export class Copy {
   }
 
   drop(): void {
-    this.#write(() => this.#define({ text: "[]", offset: -1 }));
+    this.#write(() => this.#define(noViews));
     this.#db.run("DELETE FROM copies WHERE topic_id = ?", [this.incarnation]);
   }
 
@@ -191,11 +192,8 @@ export class Copy {
     for (const rows of this.#views.values()) rows.drop();
     this.#state.defined = defined;
     const prefix = `v${this.incarnation.replaceAll("-", "")}_${defined.offset}`;
-    this.#views = new Map(
-      definitions.map((one, at) => [
-        one.name.toLowerCase(),
-        ViewRows.create(this.#db, `${prefix}_${at}`, one),
-      ]),
+    this.#views = byName(
+      definitions.map((one, at) => ViewRows.create(this.#db, `${prefix}_${at}`, one)),
     );
   }
 
@@ -220,15 +218,10 @@ export class Copy {
   #load(): void {
     const sql = `SELECT ${hexIfText("state")} FROM copies WHERE topic_id = ?`;
     const [text] = this.#db.decode(this.#db.get(sql, [this.incarnation]) ?? [null]);
-    const empty = { shards: [], defined: { text: "[]", offset: -1 }, endSeenAt: 0, views: [] };
+    const empty = { shards: [], defined: noViews, endSeenAt: 0, views: [] };
     try {
       this.#state = text === null ? empty : (parseAnyNames(String(text)) as CopyState);
-      this.#views = new Map(
-        this.#state.views.map((state) => [
-          state.definition.name.toLowerCase(),
-          new ViewRows(this.#db, state),
-        ]),
-      );
+      this.#views = byName(this.#state.views.map((state) => new ViewRows(this.#db, state)));
     } catch (cause) {
       const detail = `Cannot read ${this.#db.path}: the state of a copy is damaged`;
       throw new Fault("storage_damaged", detail, { cause });
@@ -255,6 +248,9 @@ export function readViewRecord({ key, value }: ChangelogRecord): {
     throw new TypeError("Cannot read a row of a view: it must begin with its JSON");
   return { ...place, row: cells === null ? { json } : { json, cells } };
 }
+
+const byName = (views: readonly ViewRows[]) =>
+  new Map(views.map((rows) => [rows.state.definition.name.toLowerCase(), rows]));
 
 const atStart = (): ShardState => ({ offset: 0, isWhole: true, end: null });
 

@@ -99,21 +99,13 @@ export class RowTail implements Tail {
     // A copy that was made later than that may never have heard of the deletions.
     const isRecent = copy.endSeenAt - seenAt < Math.min(trustedMs, trustMs);
     if (name !== table || !fits || !isRecent) return;
-    [this.#build, this.#offsets, this.#goneFrom, this.#isNew] = [
-      build,
-      offsets,
-      offsets.slice(),
-      false,
-    ];
+    [this.#build, this.#isNew] = [build, false];
+    [this.#offsets, this.#goneFrom] = [offsets, offsets.slice()];
   }
 
   #begin({ build, follower: { copy } }: HeldView): void {
-    [this.#build, this.#offsets, this.#goneFrom, this.#isNew] = [
-      build,
-      copy.offsets.map(() => 0),
-      copy.offsets,
-      true,
-    ];
+    [this.#build, this.#isNew] = [build, true];
+    [this.#offsets, this.#goneFrom] = [copy.offsets.map(() => 0), copy.offsets];
     this.#shown = this.#filter && new Set();
     this.#shownBytes = 0;
   }
