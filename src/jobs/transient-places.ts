@@ -4,6 +4,7 @@
 // few principals, none shares a process, so that one that runs out of memory takes nobody else along.
 
 import { Fault } from "../errors.ts";
+import type { Transient } from "./job.ts";
 
 export interface TransientPlace {
   readonly processName: string;
@@ -11,11 +12,7 @@ export interface TransientPlace {
   release(): void;
 }
 
-export interface Taker {
-  readonly principal: string;
-  /** It goes on until its caller leaves, as a push query does. */
-  readonly isLasting?: boolean;
-}
+export type Taker = Pick<Transient, "principal" | "isLasting">;
 
 const placesMax = 96;
 const processNames = ["transient-0", "transient-1", "transient-2", "transient-3"];

@@ -129,10 +129,14 @@ export class SubscriptionLog {
 function decideAll(stored: ReadonlyMap<string, Subscription>, changes: readonly Change[]) {
   const written = new Map<string, Subscription | null>();
   let count = stored.size;
+  function* all(): Generator<Subscription> {
+    for (const [name, one] of stored) if (!written.has(name)) yield one;
+    for (const one of written.values()) if (one !== null) yield one;
+  }
   const answers = changes.map(({ name, decide, resolve, reject }) => {
     try {
       const before = written.has(name) ? written.get(name)! : (stored.get(name) ?? null);
-      const after = decide(before ?? undefined, allOf({ stored, written }));
+      const after = decide(before ?? undefined, all());
       const text = JSON.stringify(after);
       if (text.length > subscriptionCharsMax)
         throw new Fault(
@@ -141,9 +145,7 @@ function decideAll(stored: ReadonlyMap<string, Subscription>, changes: readonly 
         );
       if (before === null && after !== null) {
         const { principal } = after.owner;
-        const own = () =>
-          [...allOf({ stored, written })].filter(({ owner }) => owner.principal === principal)
-            .length;
+        const own = () => [...all()].filter(({ owner }) => owner.principal === principal).length;
         checkShare(principal, { noun: "subscriptions", max: subscriptionsMax, taken: count, own });
       }
       count += Number(after !== null) - Number(before !== null);
@@ -154,15 +156,4 @@ function decideAll(stored: ReadonlyMap<string, Subscription>, changes: readonly 
     }
   });
   return { written, answers };
-}
-
-function* allOf({
-  stored,
-  written,
-}: Record<
-  "stored" | "written",
-  ReadonlyMap<string, Subscription | null>
->): Generator<Subscription> {
-  for (const [name, one] of stored) if (one !== null && !written.has(name)) yield one;
-  for (const one of written.values()) if (one !== null) yield one;
 }
