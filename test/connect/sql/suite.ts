@@ -46,6 +46,7 @@ export function sqlSuite(target: Target): void {
   againTests(target);
   partialTests(target);
   refusalTests(target);
+  strayTests(target);
   sourceTests(target);
   resultTests(target);
   unreadTests(target);
@@ -302,6 +303,21 @@ function refusalTests(target: Target): void {
     expect(await failureOf(writing)).toStartWith(
       "Error: The table absent is not there. Create it, or set auto.create=true",
     );
+  });
+}
+
+function strayTests(target: Target): void {
+  test.each([
+    ["texts", "VARCHAR(9)", "a", false],
+    ["numbers", "INT", 12, "12abc"],
+  ])("among %s, a key of another kind deletes no row", async (kind, type, id, stray) => {
+    const topic = `stray_${kind}`;
+    await target.query(`CREATE TABLE ${topic} (id ${type} PRIMARY KEY)`);
+    await using sink = await open(target, topic, keyed);
+    await sink.write(placed({ topic }, [{ key: { id }, value: {} }]));
+    const tombstones = placed({ topic, offset: 1 }, [{ key: { id: stray }, value: null }]);
+    expect(await failureOf(sink.write(tombstones))).toMatch(/^(no failure|DataError)/);
+    expect(await target.query(`SELECT id FROM ${topic}`)).toEqual([{ id }]);
   });
 }
 

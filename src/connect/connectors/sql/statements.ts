@@ -30,6 +30,7 @@ interface Run extends Pick<Change, "faultIfMissing"> {
 const cellsMax = 30_000;
 const bytesMax = 1_048_576;
 
+const numberText = /^\s*[-+]?(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?\s*$/i;
 /** One, or an array as cells.ts writes it. */
 const plainNumbers = /^(-?\d+(\.\d+)?|\{(("-?\d+(\.\d+)?"|NULL)[,}])+)$/;
 
@@ -51,7 +52,7 @@ export function statementsOf(
         `The record's fields must be different columns of ${table.name}, at least one`,
       );
     for (const member of members) refuseMisread(table, member, change);
-    if (kind === "delete" || kind === "update") refuseBitKey(table, key);
+    if (kind === "delete" || kind === "update") refuseUnfitKey(dialect, table, key);
     const row = members.map((member) => checkedCell(dialect, table, member));
     const identity = kind === "upsert" ? identityOf(change) : "";
     let run = runs.at(-1);
@@ -112,22 +113,29 @@ function refuseMisread(
     );
 }
 
-/** MySQL stores bytes into a BIT, but compares them with it as the text of a number. */
-function refuseBitKey(table: Table, key: readonly Member[]): void {
-  for (const { name, value } of key)
-    if (value instanceof Uint8Array && columnOf(table, name)?.bits === "bytes")
+/** MySQL stores bytes into a BIT, but compares them with it as the text of a number. MariaDB deletes the row 12 for "12abc". */
+function refuseUnfitKey({ roundsFractions }: Dialect, table: Table, key: readonly Member[]): void {
+  for (const { name, value } of key) {
+    const { schema, bits } = columnOf(table, name)!;
+    if (value instanceof Uint8Array && bits === "bytes")
       throw new DataError(
         `Cannot find a row of ${table.name} by the BIT column ${name}: make it VARBINARY`,
       );
+    if (!roundsFractions || typeof value !== "string" || numberText.test(value)) continue;
+    if (schema && /^(int|float|decimal)/.test(meaningOf(schema)?.kind ?? schema.type))
+      throw new DataError(`The key ${name} of ${table.name} must be a number, got another text`);
+  }
 }
 
 function checkedCell(dialect: Dialect, table: Table, { name, schema, value }: Member): Cell {
-  const { schema: column, isInterval, isJson, bits } = columnOf(table, name)!;
+  const { schema: column, isInterval, isJson, isText, bits } = columnOf(table, name)!;
   if (isJson && schema?.items) return cellOf({ ...dialect, hasArrays: false }, schema, value);
   // MySQL compares a FLOAT as a double, so 0.1 would not find its row.
   if (column?.type === "float32" && typeof value === "number" && Math.fround(value) !== 0)
     return Number.isFinite(Math.fround(value)) ? Math.fround(value) : value;
-  if (bits && typeof value === "boolean") return bits === "bytes" ? value : Number(value);
+  // To MariaDB, false equals every text that is no number. A number is sent as its text.
+  if (typeof value === "boolean" && (bits || isText || column?.type === "bytes"))
+    return bits === "bytes" ? value : Number(value);
   if (bits && schema?.name === "io.debezium.data.Bits" && value instanceof Uint8Array) {
     const bytes = Uint8Array.from(value).reverse();
     if (bits === "bytes") return bytes;
