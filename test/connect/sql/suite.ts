@@ -319,6 +319,29 @@ function strayTests(target: Target): void {
     expect(await failureOf(sink.write(tombstones))).toMatch(/^(no failure|DataError)/);
     expect(await target.query(`SELECT id FROM ${topic}`)).toEqual([{ id }]);
   });
+
+  test("two spellings of one key in a batch do not stop the task", async () => {
+    await target.query("CREATE TABLE spelled (id INT PRIMARY KEY, n INT)");
+    await using sink = await open(target, "spelled", keyed);
+    const batch = placed(
+      { topic: "spelled" },
+      [1, "1"].map((id, n) => ({ key: { id }, value: { n } })),
+    );
+    expect(await failureOf(sink.write(batch))).toMatch(/^(no failure|DataError)/);
+  });
+
+  test("a trigger's refusal is the row's fault", async () => {
+    const head = "CREATE TRIGGER veto BEFORE INSERT ON vetoed FOR EACH ROW";
+    const triggers = {
+      postgres: `CREATE FUNCTION veto() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE 'no'; END$$; ${head} EXECUTE FUNCTION veto()`,
+      mysql: `${head} SIGNAL SQLSTATE '45000'`,
+      sqlite: `${head} BEGIN SELECT RAISE(ABORT, 'no'); END`,
+    };
+    await target.query(`CREATE TABLE vetoed (id INT); ${triggers[target.kind]}`);
+    await using sink = await open(target, "vetoed");
+    const batch = placed({ topic: "vetoed" }, ids(0, 1));
+    expect(await failureOf(sink.write(batch))).toStartWith("DataError");
+  });
 }
 
 function sourceTests(target: Target): void {

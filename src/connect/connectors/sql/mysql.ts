@@ -79,8 +79,8 @@ const types: Readonly<Record<number, Reading>> = {
 };
 const [longType, bitType, decimalType, binarySet, unsignedFlag] = [8, 16, 246, 63, 32];
 
-/** A row's faults that have no SQLSTATE of 22 or 23: cut off, no default, no such number or text, a CHECK. */
-const rowErrors = new Set([1265, 1364, 1366, 3819]);
+/** A row's faults that have no SQLSTATE of 22 or 23: cut off, no default, no such number or text, a trigger's SIGNAL, a CHECK. */
+const rowErrors = new Set([1265, 1364, 1366, 1644, 3819]);
 
 export async function connect(server: Server): Promise<Database> {
   const { createConnection } = await driver("mysql2", () => import("mysql2"));

@@ -152,10 +152,11 @@ function readingOf({ dataTypeID, dataTypeModifier }: FieldDef): Reading {
   return decimalReading(((dataTypeModifier - 4) << 21) >> 21, (dataTypeModifier - 4) >> 16);
 }
 
-/** SQLSTATE 22: a value; 23: a constraint; 54000: too large for an index. */
+/** SQLSTATE 21: two keys of an upsert are one row, which halving cures; 22: a value; 23: a constraint; 54000: too large for an
+ *  index; P0001: a trigger's RAISE. */
 function explain(cause: unknown): never {
   const { code = "", message } = cause as Error & { code?: string };
-  throw /^(22|23|54000)/.test(code)
+  throw /^(2[123]|54000|P0001)/.test(code)
     ? new DataError(`The database refuses the row: ${message}`, { cause })
     : cause;
 }
