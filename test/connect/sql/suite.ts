@@ -342,6 +342,12 @@ function strayTests(target: Target): void {
     const batch = placed({ topic: "vetoed" }, ids(0, 1));
     expect(await failureOf(sink.write(batch))).toStartWith("DataError");
   });
+
+  test("a number among texts gets a column of texts", async () => {
+    const records = ["a", 1].map((v) => ({ topic: "mixture", value: { v } }));
+    await writeSink(sqlSink, { ...target.connection, ...evolving }, records);
+    expect(await linesOf(target, "SELECT v FROM mixture ORDER BY v")).toEqual(["1", "a"]);
+  });
 }
 
 function sourceTests(target: Target): void {

@@ -131,9 +131,9 @@ function missingIn(table: Table, changes: readonly Change[]): [string, Schema][]
         missing.push(member);
   return Array.from(Map.groupBy(missing, ({ name }) => name.toLowerCase()).values(), (members) => {
     const said = members.findLast(({ schema }) => schema !== undefined)?.schema;
-    return [
-      members[0].name,
-      said ?? schemaOfRows(members.map(({ value }) => ({ value }))).fields![0].schema,
-    ];
+    // A mixture would get a column of JSON, which refuses bare texts.
+    const text = members.find(({ value }) => typeof value === "string");
+    const rows = (text ? [text] : members).map(({ value }) => ({ value }));
+    return [members[0].name, said ?? schemaOfRows(rows).fields![0].schema];
   });
 }
