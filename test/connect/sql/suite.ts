@@ -348,6 +348,15 @@ function strayTests(target: Target): void {
     await writeSink(sqlSink, { ...target.connection, ...evolving }, records);
     expect(await linesOf(target, "SELECT v FROM mixture ORDER BY v")).toEqual(["1", "a"]);
   });
+
+  test("a column's new type counts without a restart", async () => {
+    await target.query("CREATE TABLE retyped (n BIGINT)");
+    await using sink = await open(target, "retyped");
+    const batch = placed({ topic: "retyped" }, [{ value: { n: 2n ** 64n } }]);
+    expect(await failureOf(sink.write(batch))).toEndWith("change its type");
+    await target.query("DROP TABLE retyped; CREATE TABLE retyped (n TEXT)");
+    await sink.write(batch);
+  });
 }
 
 function sourceTests(target: Target): void {

@@ -96,7 +96,16 @@ class SqlWriter implements SinkWriter {
       const table = tables.get(nameOf(change));
       return table ? [[table, change] as const] : [];
     });
-    return statementsOf(placed, { dialect: this.#database.dialect, rowsMax: config["batch.size"] });
+    try {
+      return statementsOf(placed, {
+        dialect: this.#database.dialect,
+        rowsMax: config["batch.size"],
+      });
+    } catch (thrown) {
+      // Somebody may have changed a column's type, as an earlier refusal told them to.
+      if (records.length > 1 || !(await this.#tables.hasChanged(nameOf(changes[0])))) throw thrown;
+      return await this.#statementsOf(records);
+    }
   }
 
   #warnOfBareEvents(record: SinkRecord | undefined): void {

@@ -62,6 +62,14 @@ export class Tables {
     return table;
   }
 
+  /** Looks again at a table that readyFor() gave. `path`: with dots. */
+  async hasChanged(path: string): Promise<boolean> {
+    const before = this.#known.get(path)!;
+    const now = await this.#describe(before.name);
+    this.#known.set(path, now);
+    return JSON.stringify([...now.columns]) !== JSON.stringify([...before.columns]);
+  }
+
   async #create(changes: readonly Change[]): Promise<string> {
     const { dialect } = this.#database;
     const [{ table: path, key }] = changes;
