@@ -325,3 +325,18 @@ test("a number beyond a float32 is written as infinity, in valid JSON", async ()
   const wire = await json.encode("t", { type: "float32" }, -1e300);
   expect((await json.decode("t", wire)).value).toBe("-Infinity");
 });
+
+test.each([
+  ["struct", "google.protobuf.Struct a = 1;", { ns: 1.7e18 }, '{"ns":1700000000000000000}'],
+  ["float", "float a = 1; confluent.type.Decimal c = 3;", 3e20, 3e20],
+])("a large number in a Protobuf %s is read", async (topic, fields, a, read) => {
+  const head =
+    'syntax = "proto3"; import "google/protobuf/struct.proto"; import "confluent/type/decimal.proto";';
+  await register(`${topic}-value`, "PROTOBUF", `${head} message M { ${fields} double b = 2; }`);
+  const using = await converter("ProtobufConverter", {
+    "auto.register.schemas": "false",
+    "use.latest.version": "true",
+  });
+  const wire = await using.encode(topic, undefined, { a, b: 0.5 });
+  expect((await using.decode(topic, wire)).value).toMatchObject({ a: read });
+});

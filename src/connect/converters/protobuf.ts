@@ -7,6 +7,7 @@ import { ScalarType, type DescField, type DescMessage } from "@bufbuild/protobuf
 import { nestedTypes } from "@bufbuild/protobuf/reflect";
 import { calendarDay } from "../../iso-time.ts";
 import { Mismatch } from "../../registry/codec.ts";
+import { digitsOf } from "../../registry/exact-json.ts";
 import { protobufCodec } from "../../registry/protobuf/codec.ts";
 import { link } from "../../registry/protobuf/link.ts";
 import { dateSchema, decimalSchema, int64, logical, optional, scaleOf } from "../data.ts";
@@ -112,15 +113,19 @@ const scalarTypes: Partial<Record<ScalarType, SchemaType>> = {
 /** Enums, and Google's messages with a JSON of their own (Duration, Struct, Any), are texts. */
 const asText: Schema = { type: "string" };
 
+/** A Struct's large numbers were parsed as bigints. */
+const withDoubles = (_name: string, value: unknown) =>
+  typeof value === "bigint" ? Number(value) : value;
+
 const textReaderOf = textReadersOf({
   defaults: false,
   own(schema): Reader | undefined {
     const known = knownOf(schema);
     if (known !== undefined) return (json) => known.read(json as never, schema);
     if (schema.type === "int64") return (json) => int64(json as string);
-    if (schema.type === "float32") return (json) => shortestFloat(Number(json));
+    if (schema.type === "float32") return (json) => shortestFloat(Number(digitsOf(json) ?? json));
     if (schema.type !== "string") return undefined;
-    return (json) => (typeof json === "string" ? json : JSON.stringify(json));
+    return (json) => (typeof json === "string" ? json : JSON.stringify(json, withDoubles));
   },
 });
 
