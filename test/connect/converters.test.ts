@@ -340,3 +340,8 @@ test.each([
   const wire = await using.encode(topic, undefined, { a, b: 0.5 });
   expect((await using.decode(topic, wire)).value).toMatchObject({ a: read });
 });
+
+test("a date beyond the calendar is the record's fault", async () => {
+  const texts = await converter("StringConverter");
+  expect(() => texts.encode("t", dateSchema, 2 ** 31 - 1)).toThrow(DataError);
+});

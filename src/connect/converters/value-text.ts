@@ -2,7 +2,7 @@
 //
 // Source: Kafka's class Values, and Java's Double.toString().
 
-import { dateSchema, int64, isStruct, logical, memberOf, timeSchema } from "../data.ts";
+import { DataError, dateSchema, int64, isStruct, logical, memberOf, timeSchema } from "../data.ts";
 import { decimalSchema, timestampSchema, type Schema, type SchemaType } from "../data.ts";
 import type { Typed } from "./wire.ts";
 
@@ -36,11 +36,12 @@ export function instantOf(schema: Schema | undefined, value: unknown): number | 
   return schema?.name === logical.time || schema?.name === logical.timestamp ? Number(value) : null;
 }
 
-/** A string as it is; bytes in base64; times as in ISO 8601; arrays, maps and structs as JSON. */
+/** A string as it is; bytes in base64; times as in ISO 8601; arrays, maps and structs as JSON. Throws DataError. */
 export function valueText(schema: Schema | undefined, value: unknown): string {
   const ms = instantOf(schema, value);
   if (ms !== null) {
-    const text = new Date(ms).toISOString();
+    const text: string | null = new Date(ms).toJSON();
+    if (text === null) throw new DataError("A time beyond the year 275760 has no text");
     return ms >= 0 && ms < dayMs ? text.slice(11) : ms % dayMs === 0 ? text.slice(0, -14) : text;
   }
   if (value instanceof Uint8Array) return value.toBase64();

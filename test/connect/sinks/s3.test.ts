@@ -158,3 +158,7 @@ test("a field names its folder, nested or flattened", async () => {
   const keys = [...(await bucket.files("topics/flat/")).keys()];
   expect(keys.map((key) => key.split("/")[0])).toEqual(["a.b=1", "a.b=2"]);
 });
+
+test("in Parquet, a date of the wrong width is a plain number", async () => {
+  expect(await parquetCell("int64", "Date", 1)).toBe(1n);
+});

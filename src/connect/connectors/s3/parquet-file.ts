@@ -191,6 +191,9 @@ function leafOf(schema: Schema): readonly [Leaf, Column["cellOf"]] | null {
       : schema.type.startsWith("float")
         ? Number
         : (value: unknown) => value;
+  // A JSON Schema's plain integer is an int64, also under a date's name; the whole file would fail on it.
+  const isNarrow = meaning?.kind === "date" || (meaning?.kind === "time" && meaning.digits === 3);
+  if (schema.type !== (isNarrow ? "int32" : "int64")) return [leaf, cellOf];
   if (meaning?.kind === "date") return [{ ...leaf, converted_type: "DATE" }, dateCell];
   if (meaning?.kind !== "time" && meaning?.kind !== "timestamp") return [leaf, cellOf];
   const type = meaning.kind === "time" ? "TIME" : "TIMESTAMP";
