@@ -6,7 +6,8 @@
 // cluster itself, which only grows: a task that wakes late finds its own old place in it.
 //
 // When a topic gets partitions, what the old ones held at that time keeps the generation before: a key that moves to a
-// new partition must win over its old records, whichever are read first.
+// new partition must win over its old records, whichever are read first. So do records before the place to which
+// somebody has set the offsets: they come again only as dead letters.
 
 import { DataError, type Origin } from "../../data.ts";
 import type { SinkPartition } from "../../plugin.ts";
@@ -20,12 +21,14 @@ interface Generation {
   readonly partitionCount: number;
   /** By partition, its first offset of this generation; only where the topic had grown. */
   readonly starts: Record<number, number>;
+  /** The same where the offsets were changed. */
+  readonly resumes?: Record<number, number>;
 }
 
 /** A version has 63 bits. */
 const generationsMax = 2 ** 15;
 
-/** The generations of one reading of a topic, each with its number times 2^48. */
+/** The generations of a reading of a topic and of those before it, each with its number times 2^48. */
 type Line = readonly (readonly [base: bigint, Generation])[];
 
 export class Versions {
@@ -59,13 +62,17 @@ export class Versions {
   /** As digits. */
   of({ topic, partition, offset }: Origin): string {
     const line = this.#lines.get(topic)!;
-    const [base] = line.findLast(([, { starts }]) => offset >= (starts[partition] ?? 0)) ?? line[0];
+    const [base] =
+      line.findLast(([, one]) => offset >= ((one.resumes ?? one.starts)[partition] ?? 0)) ??
+      line[0];
     return String(base + BigInt(offset));
   }
 
   /** Whether it was there before its topic last got partitions. */
   isBeforeGrowth({ topic, partition, offset }: Origin): boolean {
-    return this.#lines.get(topic)!.some(([, { starts }]) => offset < (starts[partition] ?? 0));
+    const line = this.#lines.get(topic)!;
+    const { rewinds } = this.#context;
+    return line.some(([, one]) => one.rewinds === rewinds && offset < (one.starts[partition] ?? 0));
   }
 }
 
@@ -74,14 +81,16 @@ type Reading = Omit<Generation, "starts">;
 function lineOf(all: readonly Generation[], own: Reading): Line {
   return all
     .map((one, index) => [BigInt(index) << 48n, one] as const)
-    .filter(([, one]) => isOfLine(one, own) && one.partitionCount <= own.partitionCount);
+    .filter(
+      ([, one]) =>
+        isOfTopic(one, own) &&
+        one.rewinds <= own.rewinds &&
+        one.partitionCount <= own.partitionCount,
+    );
 }
 
-/** The same reading of the same topic, with however many partitions. */
-const isOfLine = (one: Reading, other: Reading): boolean =>
-  one.connector === other.connector &&
-  one.topicId === other.topicId &&
-  one.rewinds === other.rewinds;
+const isOfTopic = (one: Reading, other: Reading): boolean =>
+  one.connector === other.connector && one.topicId === other.topicId;
 
 /** A topic's generations, and the path by which to replace just these. */
 async function stored({ config }: SearchContext, cluster: Cluster, topic: string) {
@@ -122,25 +131,26 @@ function withOwn(
 ): Generation[] {
   const { name: connector, rewinds } = context;
   const [{ topic, topicId, partitionCount }] = partitions;
-  const line = all.filter((one) => isOfLine(one, { connector, topicId, rewinds, partitionCount }));
+  const reading = { connector, topicId, rewinds, partitionCount };
+  const readings = all.filter((one) => isOfTopic(one, reading));
+  const line = readings.filter((one) => one.rewinds === rewinds);
   let own = line.find((one) => one.partitionCount === partitionCount);
   if (own === undefined) {
     const isLate =
       line.some((one) => one.partitionCount > partitionCount) ||
-      all.some(
-        (one) => one.connector === connector && one.topicId === topicId && one.rewinds > rewinds,
-      );
+      readings.some((one) => one.rewinds > rewinds);
     if (isLate) throw new Error(`A newer task has taken over the topic ${topic}`);
     if (all.length === generationsMax)
       throw new Error(
         `The topic ${topic} has used all generations: write to a new index, with a new generations.index`,
       );
-    own = { connector, topicId, rewinds, partitionCount, starts: {} };
+    own = { ...reading, starts: {}, ...(rewinds > 0 && line.length === 0 && { resumes: {} }) };
     all.push(own);
   }
   const countBefore =
     line.findLast((one) => one.partitionCount < partitionCount)?.partitionCount ?? 0;
-  for (const { partition, end } of partitions)
-    if (partition < countBefore) own.starts[partition] ??= end;
+  for (const { partition, offset, end } of partitions)
+    if (own.resumes) own.resumes[partition] ??= offset;
+    else if (partition < countBefore) own.starts[partition] ??= end;
   return all;
 }
