@@ -4,7 +4,6 @@
 // that slept while another went on finds no row to move, and writes nothing; and after any crash the target says what it has.
 
 import type { Origin, SinkRecord } from "../../data.ts";
-import type { SinkPartition } from "../../plugin.ts";
 import {
   inTransaction,
   quotedTable,
@@ -19,23 +18,29 @@ import { findTable } from "./tables.ts";
 /** A topic that is made anew, and a connector whose offsets were changed, begin with new rows. */
 const keys = ["connector", "rewinds", "topic_id", "topic_partition"];
 
-interface Position {
-  readonly partition: SinkPartition;
+interface Position extends Omit<Origin, "offset"> {
   readonly key: readonly Cell[];
   next: number;
 }
 
-type Move = { readonly position: Position; readonly end: number };
+type Ends = Map<Position | undefined, number>;
 
 export class Positions {
   readonly #database: Database;
   readonly #table: string;
   readonly #positions: readonly Position[];
+  /** Then by partition. */
+  readonly #byTopic = new Map<string, Position[]>();
 
   private constructor(database: Database, table: string, positions: readonly Position[]) {
     this.#database = database;
     this.#table = table;
     this.#positions = positions;
+    for (const position of positions) {
+      const { topic, partition } = position;
+      if (!this.#byTopic.has(topic)) this.#byTopic.set(topic, []);
+      this.#byTopic.get(topic)![partition] = position;
+    }
   }
 
   /** A partition without a row gets one, at the group's offset. */
@@ -53,13 +58,13 @@ export class Positions {
         `SELECT next_offset FROM ${table} WHERE ${equal(database, keys)}`,
         key,
       );
-      positions.push({ partition, key, next: Number(rows[0][0]) });
+      positions.push({ ...partition, key, next: Number(rows[0][0]) });
     }
     return new Positions(database, table, positions);
   }
 
   get start(): Origin[] {
-    return this.#positions.map(({ partition: { topic, partition }, next }) => ({
+    return this.#positions.map(({ topic, partition, next }) => ({
       topic,
       partition,
       offset: next,
@@ -68,38 +73,38 @@ export class Positions {
 
   /** Moves them behind these records, first thing in a transaction. What it returns is called after the commit. */
   advance(records: readonly SinkRecord[]): Promise<() => void> {
-    const ends = records.map(({ origin }) => ({ ...origin, offset: origin.offset + 1 }));
-    return this.#move(this.#movesTo(ends));
+    const ends: Ends = new Map();
+    for (const { origin } of records) ends.set(this.#at(origin), origin.offset + 1);
+    return this.#move(ends);
   }
 
   /** Moves them over records that never came to be written. Else the next task would read those again, and write a dead
    *  letter both from its topic and by its retry. */
   async passTo(reached: readonly Origin[]): Promise<void> {
-    const moves = this.#movesTo(reached).filter(({ position, end }) => end > position.next);
-    if (moves.length === 0) return;
-    const moved = await inTransaction(this.#database, () => this.#move(moves));
+    const ahead = reached.filter((one) => one.offset > (this.#at(one)?.next ?? Infinity));
+    if (ahead.length === 0) return;
+    const ends = new Map(ahead.map((one) => [this.#at(one), one.offset]));
+    const moved = await inTransaction(this.#database, () => this.#move(ends));
     moved();
   }
 
-  #movesTo(places: readonly Origin[]): Move[] {
-    const ends = new Map(places.map((one) => [`${one.partition} ${one.topic}`, one.offset]));
-    return this.#positions.flatMap((position) => {
-      const end = ends.get(`${position.partition.partition} ${position.partition.topic}`);
-      return end === undefined ? [] : [{ position, end }];
-    });
+  #at({ topic, partition }: Origin): Position | undefined {
+    return this.#byTopic.get(topic)?.[partition];
   }
 
-  async #move(moves: readonly Move[]): Promise<() => void> {
+  async #move(ends: Ends): Promise<() => void> {
+    const moving = this.#positions.filter((position) => ends.has(position));
     const where = equal(this.#database, [...keys, "next_offset"], 2);
     const sql = `UPDATE ${this.#table} SET ${equal(this.#database, ["next_offset"])} WHERE ${where}`;
-    for (const { position, end } of moves) {
+    for (const position of moving) {
+      const end = ends.get(position)!;
       if ((await this.#database.run(sql, [end, ...position.key, position.next])) === 1) continue;
-      const { topic, partition } = position.partition;
+      const { topic, partition } = position;
       throw new Error(
         `The position of ${topic}-${partition} in ${this.#table} is no longer ${position.next}: another task has written meanwhile`,
       );
     }
-    return () => moves.forEach(({ position, end }) => (position.next = end));
+    return () => moving.forEach((position) => (position.next = ends.get(position)!));
   }
 }
 
