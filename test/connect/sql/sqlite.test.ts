@@ -1,8 +1,9 @@
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { sqlSink } from "../../../src/connect/connectors/sql/sink.ts";
 import { sqlSource } from "../../../src/connect/connectors/sql/source.ts";
+import { openFile } from "../../../src/connect/connectors/sql/sqlite.ts";
 import { contextOf, readSource, writeSink } from "../../../src/connect/harness.ts";
 import { startBroker } from "../../../src/testing/index.ts";
 import { connectAt, eventually, scratchFolder } from "../rest.ts";
@@ -213,3 +214,12 @@ async function polled(table: string) {
   };
   return (await readSource(sqlSource, settings, { count: 1 })).records.map(({ value }) => value);
 }
+
+test("prepared statements are not kept for ever", async () => {
+  const file = openFile(":memory:", "write");
+  for (let n = 0; n <= 1_000; n++) await file.run(`SELECT ${n}`);
+  using prepare = spyOn(DatabaseSync.prototype, "prepare");
+  for (const n of [0, 0]) await file.run(`SELECT ${n}`);
+  file.close();
+  expect(prepare).toHaveBeenCalledTimes(1);
+});

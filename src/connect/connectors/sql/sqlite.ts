@@ -64,6 +64,9 @@ const declared: readonly (readonly [RegExp, Reading])[] = [
   [/BOOL/i, readings.boolean],
 ];
 
+/** Records without a schema make one for each set of members. */
+const statementsMax = 1_000;
+
 /** TOOBIG, CONSTRAINT, MISMATCH. */
 const rowErrors = new Set<unknown>([18, 19, 20]);
 
@@ -90,6 +93,7 @@ export function openFile(path: string, access: "read" | "write"): Database {
       if (sql === "ROLLBACK" && !db.isTransaction) return 0;
       try {
         return guarded(`write to ${path}`, () => {
+          if (statements.size >= statementsMax) statements.clear();
           if (!statements.has(sql)) statements.set(sql, db.prepare(sql));
           return Number(statements.get(sql)!.run(...cells.map(bound)).changes);
         });
