@@ -14,7 +14,7 @@ const writerOf = writersOf({
 });
 
 /** Throws DataError. */
-export function readableJson({ valueSchema, value }: ConnectRecord): string {
+export function readableJson({ valueSchema, value }: Omit<ConnectRecord, "topic">): string {
   return asDataError(() => writerOf(valueSchema)(value));
 }
 

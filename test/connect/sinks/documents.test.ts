@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { unavailableValue } from "../../../src/connect/change-event.ts";
 import { idOf, withoutUnavailable } from "../../../src/connect/connectors/search/documents.ts";
 import { Versions } from "../../../src/connect/connectors/search/generations.ts";
-import { structSchema, type Schema } from "../../../src/connect/data.ts";
+import { DataError, structSchema, type Schema } from "../../../src/connect/data.ts";
 import { partitionOf } from "./open-sink.ts";
 
 const text: Schema = { type: "string" };
@@ -50,4 +50,8 @@ test("after a change of the offsets, only records from there on win over all bef
     expect(after(5)).toBe(before(5));
     expect(after(50)).toBeGreaterThan(before(100));
   }
+});
+
+test("a key that is nested too deep is the record's fault", () => {
+  expect(() => idOf(JSON.parse("[".repeat(2_000) + "]".repeat(2_000)))).toThrow(DataError);
 });

@@ -223,3 +223,17 @@ test("prepared statements are not kept for ever", async () => {
   file.close();
   expect(prepare).toHaveBeenCalledTimes(1);
 });
+
+test("JSON that is nested too deep is the record's fault", async () => {
+  const deep: unknown = JSON.parse("[".repeat(2_000) + "]".repeat(2_000));
+  const settings = { "connection.url": `file:${path}`, "auto.create": "true" };
+  const keyed = {
+    "pk.mode": "record_value",
+    "insert.mode": "upsert",
+    "use.reduction.buffer": "true",
+  };
+  for (const all of [settings, { ...settings, ...keyed }]) {
+    const writing = writeSink(sqlSink, all, [{ topic: "deep", value: { deep } }]);
+    expect(await failureOf(writing)).toStartWith("DataError");
+  }
+});

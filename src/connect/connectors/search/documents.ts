@@ -1,7 +1,7 @@
 // A record as a document: its id, its fields, and the mapping that its schema asks for.
 
 import { changeEventOf, hasNewKey, rowSchemaOf, unavailableIn } from "../../change-event.ts";
-import { anyJson } from "../../converters/json-writer.ts";
+import { readableJson } from "../../converters/readable.ts";
 import {
   DataError,
   isStruct,
@@ -21,8 +21,8 @@ export function idOf(key: unknown): string {
   if (members.length > 0 && members.every((member) => member === null))
     throw new DataError("The key's fields are all null: see to the key, or set key.ignore=true");
   const part = members.length === 1 ? members[0] : key;
-  const id =
-    typeof part === "string" ? part : part instanceof Uint8Array ? part.toBase64() : anyJson(part);
+  const value = part instanceof Uint8Array ? part.toBase64() : part;
+  const id = typeof value === "string" ? value : readableJson({ value });
   // The cluster would refuse the whole request.
   if (id === "" || (id.length * 3 > idBytesMax && new TextEncoder().encode(id).length > idBytesMax))
     throw new DataError(

@@ -1,7 +1,6 @@
 // Connect's types as a database's, and its values as that database takes them.
 
 import { infiniteDays, infiniteUnits } from "../../change-event.ts";
-import { anyJson } from "../../converters/json-writer.ts";
 import { readableJson } from "../../converters/readable.ts";
 import { dayMs } from "../../converters/value-text.ts";
 import { DataError, type Schema } from "../../data.ts";
@@ -36,8 +35,7 @@ export function cellOf(dialect: Dialect, schema: Schema | undefined, value: unkn
   // MySQL takes "0" for the year 2000.
   if (value === 0 && schema?.name === "io.debezium.time.Year") return "0000";
   if (typeof value !== "object" || value instanceof Uint8Array) return value as Cell;
-  if (schema === undefined) return anyJson(value);
-  if (!isArray(dialect, schema)) return readableJson({ topic: "", value, valueSchema: schema });
+  if (!schema || !isArray(dialect, schema)) return readableJson({ value, valueSchema: schema });
   return `{${(value as unknown[]).map((item) => elementOf(cellOf(dialect, schema.items, item))).join()}}`;
 }
 

@@ -1,7 +1,7 @@
 // What a record does to a table. A change event is taken for what it says, with no transform.
 
 import { changeEventOf, hasNewKey, rowSchemaOf, unavailableIn } from "../../change-event.ts";
-import { anyJson } from "../../converters/json-writer.ts";
+import { readableJson } from "../../converters/readable.ts";
 import type { Typed } from "../../converters/wire.ts";
 import { DataError, isStruct, kindOf, memberOf, type Schema, type SinkRecord } from "../../data.ts";
 import { confluentClass, type SinkSettings, type SqlSinkContext } from "./sink-settings.ts";
@@ -97,8 +97,10 @@ export function reduced(changes: readonly Change[]): Change[] {
 }
 
 /** Equal for changes of one row, in whatever order a key without a schema has its members. */
-export const identityOf = ({ key }: Change): string =>
-  anyJson(key.toSorted((one, other) => (one.name < other.name ? -1 : 1)).map(({ value }) => value));
+export function identityOf({ key }: Change): string {
+  const sorted = key.toSorted((one, other) => (one.name < other.name ? -1 : 1));
+  return readableJson({ value: sorted.map(({ value }) => value) });
+}
 
 export const namesOf = (members: readonly Member[]): Set<string> =>
   new Set(members.map(({ name }) => name));
