@@ -21,7 +21,8 @@ import { parseExact } from "../../registry/exact-json.ts";
 import { dateSchema, decimalSchema, logical, optional, scaleOf, structSchema } from "../data.ts";
 import { timeSchema, timestampSchema, type Schema, type SchemaType, type Struct } from "../data.ts";
 import { decimalToBytes } from "../decimal.ts";
-import { readerOf, textReadersOf, type Reader, type ReaderDialect } from "./json-reader.ts";
+import { readerOf, textReadersOf, withDefault } from "./json-reader.ts";
+import type { Reader, ReaderDialect } from "./json-reader.ts";
 import { member, wrong, writersOf, type Writer } from "./json-writer.ts";
 import { partsMax, type Format } from "./registry.ts";
 
@@ -228,7 +229,7 @@ function bareSchemaOf(
   if (type.kind === "record") {
     const fields = type.fields.map(({ name, type: part, default: given = null }) => {
       const schema = schemaOf(part, made);
-      const isPlain = given !== null && typeof given !== "object" && schema.type !== "bytes";
+      const isPlain = typeof given !== "object" && schema.type !== "bytes";
       return [name, isPlain && !schema.fields ? withDefault(schema, given) : schema] as const;
     });
     return structSchema(type.name.startsWith(defaultName) ? undefined : type.name, fields);
@@ -250,15 +251,6 @@ function bareSchemaOf(
   return type.kind === "null"
     ? { type: "string", optional: true }
     : { type: primitives[type.kind] };
-}
-
-/** Registries hold many defaults that are not of their field's type, such as "null". Those are left out. */
-function withDefault(schema: Schema, json: unknown): Schema {
-  try {
-    return { ...schema, default: readerOf(schema, { defaults: false })(json) };
-  } catch {
-    return schema;
-  }
 }
 
 /** The value comes wrapped in its branch's name. */

@@ -90,6 +90,16 @@ export function readerOf(schema: Schema, dialect: ReaderDialect): Reader {
   };
 }
 
+/** Registries hold many defaults that are not of their field's type, such as "null". Those are left out. */
+export function withDefault(schema: Schema, json: unknown): Schema {
+  if (json === null) return schema;
+  try {
+    return { ...schema, default: readerOf(schema, { defaults: true })(json) };
+  } catch {
+    return schema;
+  }
+}
+
 function present(schema: Schema, dialect: ReaderDialect): Reader {
   switch (schema.type) {
     case "boolean":

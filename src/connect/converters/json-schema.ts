@@ -6,7 +6,7 @@
 import { isJsonObject, parseExact } from "../../registry/exact-json.ts";
 import { jsonCodec } from "../../registry/json-schema/codec.ts";
 import { logical, optional, type Field, type Schema, type SchemaType } from "../data.ts";
-import { readerOf, textReadersOf } from "./json-reader.ts";
+import { textReadersOf, withDefault } from "./json-reader.ts";
 import { writersOf } from "./json-writer.ts";
 import type { Format } from "./registry.ts";
 
@@ -96,16 +96,6 @@ function schemaOf(json: unknown): Schema | null {
   return withDefault(schema, json["default"] ?? null);
 }
 
-function withDefault(schema: Schema, json: unknown): Schema {
-  try {
-    if (json === null) return schema;
-    return { ...schema, default: readerOf(schema, { defaults: true })(json) };
-  } catch {
-    // JSON Schema does not ask that a default fits.
-    return schema;
-  }
-}
-
 function bareSchemaOf(json: Record<string, unknown>): Schema | null {
   const types = Object.keys(jsonTypes) as SchemaType[];
   const type =
@@ -122,11 +112,8 @@ function bareSchemaOf(json: Record<string, unknown>): Schema | null {
 }
 
 /** A member that need not be there is optional, unless a converter wrote the schema and would have said so. */
-function structOf({
-  properties,
-  required,
-  additionalProperties,
-}: Record<string, unknown>): Schema | null {
+function structOf(object: Record<string, unknown>): Schema | null {
+  const { properties, required, additionalProperties } = object;
   if (!isJsonObject(properties)) return null;
   if (additionalProperties && Object.keys(properties).length === 0) return null;
   const fields: (Field & { index: number })[] = [];
