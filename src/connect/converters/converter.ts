@@ -6,10 +6,11 @@
 
 import { Mismatch } from "../../registry/codec.ts";
 import { bool, oneOf, oneOfClasses, parseConfig, type RawConfig } from "../config.ts";
-import { DataError, type Header } from "../data.ts";
+import type { Header } from "../data.ts";
 import { problemsOf, warnOfOthers, type Problem, type Warn } from "../problems.ts";
 import { jsonConverter, type JsonOptions } from "./json.ts";
 import { bytesConverter, primitiveConverter, stringConverter } from "./plain.ts";
+import { asDataError } from "./readable.ts";
 import { registryConverter, registrySettings, type AskRegistry } from "./registry.ts";
 import { parseValueText, valueText } from "./value-text.ts";
 import { textOf, type Converter, type Typed, type Wire } from "./wire.ts";
@@ -177,27 +178,10 @@ function textsOrJson(json: Converter): Converter {
 }
 
 function guarded(side: Side, converter: Converter): Converter {
-  const refusing = (action: string) => (thrown: unknown) => {
-    if (!(thrown instanceof Mismatch)) throw thrown;
-    throw new DataError(`Cannot ${action} the ${side}: ${thrown.path || "it"} ${thrown.message}`);
-  };
-  const [refuseWrite, refuseRead] = [refusing("write"), refusing("read")];
+  const [write, read] = [`write the ${side}`, `read the ${side}`];
   return {
-    encode(topic, schema, value) {
-      try {
-        const wire = converter.encode(topic, schema, value);
-        return wire instanceof Promise ? wire.catch(refuseWrite) : wire;
-      } catch (thrown) {
-        return refuseWrite(thrown);
-      }
-    },
-    decode(topic, wire) {
-      try {
-        const typed = converter.decode(topic, wire);
-        return typed instanceof Promise ? typed.catch(refuseRead) : typed;
-      } catch (thrown) {
-        return refuseRead(thrown);
-      }
-    },
+    encode: (topic, schema, value) =>
+      asDataError(() => converter.encode(topic, schema, value), write),
+    decode: (topic, wire) => asDataError(() => converter.decode(topic, wire), read),
   };
 }

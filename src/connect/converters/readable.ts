@@ -18,12 +18,17 @@ export function readableJson({ valueSchema, value }: Omit<ConnectRecord, "topic"
   return asDataError(() => writerOf(valueSchema)(value));
 }
 
-/** What `write` returns; a Mismatch becomes a DataError. */
-export function asDataError<T>(write: () => T): T {
+/** What `convert` returns; a Mismatch becomes a DataError, in a promise too. */
+export function asDataError<T>(convert: () => T, action = "write the value"): T {
   try {
-    return write();
+    const made = convert();
+    return made instanceof Promise ? (made.catch((thrown) => refuse(action, thrown)) as T) : made;
   } catch (thrown) {
-    if (!(thrown instanceof Mismatch)) throw thrown;
-    throw new DataError(`Cannot write the value: ${thrown.path || "it"} ${thrown.message}`);
+    return refuse(action, thrown);
   }
+}
+
+function refuse(action: string, thrown: unknown): never {
+  if (!(thrown instanceof Mismatch)) throw thrown;
+  throw new DataError(`Cannot ${action}: ${thrown.path || "it"} ${thrown.message}`);
 }
