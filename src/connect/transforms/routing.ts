@@ -36,15 +36,11 @@ export const regexRouter = define(
           return plain ?? groupOf(number === undefined ? name : Number(number)) ?? "";
         },
       );
-    filled((group) =>
-      (
-        typeof group === "number"
-          ? group <= expression.groupCount()
-          : group in expression.namedGroups()
-      )
-        ? null
-        : refuseSetting("replacement", `names the group ${group}, which regex does not have`),
-    );
+    const [count, named] = [expression.groupCount(), expression.namedGroups()];
+    filled((group) => {
+      if (typeof group === "number" ? group <= count : group in named) return null;
+      return refuseSetting("replacement", `names the group ${group}, which regex does not have`);
+    });
     const routed = oncePerTopic((topic) => {
       const match = expression.matcher(topic);
       return match.matches() ? filled((group) => match.group(group)) : topic;

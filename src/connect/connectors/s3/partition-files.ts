@@ -82,15 +82,11 @@ export class PartitionFiles {
 
   /** Stores all open files. After a failure it may be called again. */
   async store(): Promise<void> {
-    for (const folder of this.#open.keys()) {
-      while (this.#open.get(folder)!.length > 0) {
-        const entries = this.#open.get(folder)!;
+    for (const [folder, entries] of this.#open) {
+      while (entries.length > 0) {
         const last = await this.#put(entries);
         if (last >= this.next) this.#ahead.set(folder, last);
-        this.#open.set(
-          folder,
-          entries.filter(({ offset }) => offset > last),
-        );
+        entries.splice(0, entries.findLastIndex(({ offset }) => offset <= last) + 1);
       }
       this.#open.delete(folder);
     }
@@ -107,17 +103,10 @@ export class PartitionFiles {
     const { bucket, format, config } = this.#store;
     const { topic, partition, topicId } = this.#partition;
     const [{ offset, folder, schema }] = entries;
+    const digits = String(offset).padStart(config["filename.offset.zero.pad.width"], "0");
     // By the topic that it was read from: transforms may send two topics to one folder.
-    const name = [
-      topic,
-      partition,
-      String(offset).padStart(config["filename.offset.zero.pad.width"], "0"),
-    ];
-    const key = [
-      config["topics.dir"],
-      folder,
-      name.join(config["file.delim"]) + format.extension,
-    ].join("/");
+    const name = [topic, partition, digits].join(config["file.delim"]);
+    const key = `${config["topics.dir"]}/${folder}/${name}${format.extension}`;
     const items = entries.map(({ item }) => item);
     const count = schema === undefined && format.countOf ? format.countOf(items) : items.length;
     const last = await bucket.store({

@@ -23,6 +23,8 @@ export const s3Sink = defineSink({
   open: async (context) => new S3Writer(context, await formatOf(context)),
 });
 
+const dotSteps = /(^|\/)\.\.?(\/|$)/;
+
 function validate(config: S3Settings, raw: RawConfig): ConfigErrors {
   const errors = {
     ...unsupported(raw, {
@@ -43,7 +45,7 @@ function validate(config: S3Settings, raw: RawConfig): ConfigErrors {
     errors["s3.compression.type"] = [
       "s3.compression.type is for Json and ByteArray: set avro.codec or parquet.codec",
     ];
-  if (/(^|\/)\.\.?(\/|$)/.test(config["topics.dir"]))
+  if (dotSteps.test(config["topics.dir"]))
     errors["topics.dir"] = ["topics.dir must not have . or .. in it"];
   return errors;
 }
@@ -76,11 +78,8 @@ class S3Writer implements SinkWriter {
     this.#period = this.#periodNow();
     this.#all = context.partitions.map((one) => {
       if (!this.#files.has(one.topic)) this.#files.set(one.topic, []);
-      return (this.#files.get(one.topic)![one.partition] = new PartitionFiles(one, {
-        bucket,
-        format,
-        config,
-      }));
+      const files = new PartitionFiles(one, { bucket, format, config });
+      return (this.#files.get(one.topic)![one.partition] = files);
     });
   }
 
@@ -119,8 +118,7 @@ class S3Writer implements SinkWriter {
       if (config["behavior.on.null.values"] === "ignore") return null;
       throw new DataError("The record is a tombstone, and behavior.on.null.values is fail");
     }
-    if (/(^|\/)\.\.?(\/|$)/.test(record.topic))
-      throw new DataError("The record's topic cannot name a folder");
+    if (dotSteps.test(record.topic)) throw new DataError("The record's topic cannot name a folder");
     const ms =
       this.#partitioner.isTimed || config["rotate.interval.ms"] > 0
         ? timeOf(record, config, now)

@@ -15,12 +15,11 @@ export interface Statement extends Pick<Change, "faultIfMissing"> {
 }
 
 /** Changes of one kind to the same columns of different rows. */
-interface Run extends Pick<Change, "faultIfMissing"> {
+interface Run {
   readonly table: Table;
-  readonly kind: Change["kind"];
-  /** The columns' names; the first `keyCount` are the key's. */
+  readonly first: Change;
+  /** The columns' names; the key's come first. */
   readonly names: readonly string[];
-  readonly keyCount: number;
   readonly rows: Cell[][];
   readonly identities: Set<string>;
   bytes: number;
@@ -58,7 +57,7 @@ export function statementsOf(
     let run = runs.at(-1);
     const isAlike =
       run?.table === table &&
-      run.kind === kind &&
+      run.first.kind === kind &&
       run.names.length === names.length &&
       run.names.every((name, at) => name === names[at]);
     const countMax =
@@ -70,18 +69,7 @@ export function statementsOf(
       run.bytes > bytesMax ||
       run.identities.has(identity)
     )
-      runs.push(
-        (run = {
-          table,
-          kind,
-          names,
-          keyCount: key.length,
-          rows: [],
-          identities: new Set(),
-          bytes: 0,
-          faultIfMissing: change.faultIfMissing,
-        }),
-      );
+      runs.push((run = { table, first: change, names, rows: [], identities: new Set(), bytes: 0 }));
     run.rows.push(row);
     for (const cell of row) run.bytes += weightOf(cell);
     if (kind === "upsert") run.identities.add(identity);
@@ -176,9 +164,10 @@ function asClock(schema: Schema): Schema {
 }
 
 function statementOf(run: Run, dialect: Dialect): Statement {
-  const { table, kind, names, keyCount, rows, faultIfMissing } = run;
+  const { table, names, rows } = run;
+  const { kind, key, faultIfMissing } = run.first;
   const columns = names.map((name) => quoted(dialect, name));
-  const [keys, others] = [columns.slice(0, keyCount), columns.slice(keyCount)];
+  const [keys, others] = [columns.slice(0, key.length), columns.slice(key.length)];
   let count = 0;
   const casts = names.map((name) => columnOf(table, name)!.numberCast);
   const next = (cell: Cell, at: number) =>
@@ -188,23 +177,15 @@ function statementOf(run: Run, dialect: Dialect): Statement {
   if (kind === "truncate") return { sql: `DELETE FROM ${table.name}`, cells: [] };
   if (kind === "update") {
     // With nothing to set, it still tells whether the row is there.
-    const set = equal(others, keyCount).join(", ") || `${keys[0]} = ${keys[0]}`;
+    const set = equal(others, key.length).join(", ") || `${keys[0]} = ${keys[0]}`;
     const sql = `UPDATE ${table.name} SET ${set} WHERE ${equal(keys).join(" AND ")}`;
-    return {
-      sql,
-      cells: [...rows[0].slice(keyCount), ...rows[0].slice(0, keyCount)],
-      faultIfMissing,
-    };
+    const cells = [...rows[0].slice(key.length), ...rows[0].slice(0, key.length)];
+    return { sql, cells, faultIfMissing };
   }
   const tuples = rows.map((row) => `(${row.map(next).join(", ")})`).join(", ");
+  const cells = rows.flat();
   if (kind === "delete")
-    return {
-      sql: `DELETE FROM ${table.name} WHERE (${keys.join(", ")}) IN (${tuples})`,
-      cells: rows.flat(),
-    };
-  const insert = `INSERT INTO ${table.name} (${columns.join(", ")}) VALUES ${tuples}`;
-  return {
-    sql: kind === "insert" ? insert : `${insert} ${dialect.onConflict(keys, others)}`,
-    cells: rows.flat(),
-  };
+    return { sql: `DELETE FROM ${table.name} WHERE (${keys.join(", ")}) IN (${tuples})`, cells };
+  const sql = `INSERT INTO ${table.name} (${columns.join(", ")}) VALUES ${tuples}`;
+  return { sql: kind === "insert" ? sql : `${sql} ${dialect.onConflict(keys, others)}`, cells };
 }
