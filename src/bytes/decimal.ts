@@ -9,6 +9,16 @@ export function withPoint(unscaled: bigint, scale: number): string {
   return `${unscaled < 0n ? "-" : ""}${digits.slice(0, -scale)}.${digits.slice(-scale)}`;
 }
 
+/** The number times 10^scale; null unless that is an integer. */
+export function scaled(text: string, scale: number): bigint | null {
+  const parts = /^(-?\d{1,1000})(?:\.(\d{1,1000}))?(?:e([+-]?\d{1,3}))?$/i.exec(text);
+  if (parts === null) return null;
+  const [digits, fraction] = [BigInt(parts[1] + (parts.at(2) ?? "")), parts.at(2) ?? ""];
+  const shift = BigInt(scale + Number(parts.at(3) ?? 0) - fraction.length);
+  if (shift >= 0n) return digits * 10n ** shift;
+  return digits % 10n ** -shift === 0n ? digits / 10n ** -shift : null;
+}
+
 /** Two's complement, big end first, as short as it can be from `bytesMin` on. Owned. */
 export function toTwosComplement(value: bigint, bytesMin = 1): Uint8Array {
   const magnitude = (value < 0n ? ~value : value).toString(16);

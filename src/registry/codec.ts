@@ -31,9 +31,13 @@ export class Mismatch extends Error {
 }
 
 /** parseExact(), at the speed of JSON.parse where no number can lose a digit. Throws Mismatch. */
-export function parseValue(json: string, keep?: (digits: string) => unknown): unknown {
+export function parseValue(
+  json: string,
+  keep?: (digits: string) => unknown,
+  mayRound = /[\d.]{16}/,
+): unknown {
   try {
-    return /[\d.]{16}/.test(json) ? parseExact(json, keep) : parseAnyNames(json);
+    return mayRound.test(json) ? parseExact(json, keep) : parseAnyNames(json);
   } catch (thrown) {
     throw new Mismatch(`must be JSON (${(thrown as Error).message})`);
   }

@@ -359,3 +359,22 @@ test("a big number in a Protobuf Value stays a number, unless that would change 
     `{"v":"1700000000123456801","m":{},"i":"${n}"}`,
   );
 });
+
+test("an int64 with an exponent or a point is not rounded, and a double stays one", () => {
+  const codec = proto(`import "google/protobuf/struct.proto";
+    message M { optional int64 i = 1; optional double d = 2; optional google.protobuf.Value v = 3; }`);
+  const again = (json: string) => JSON.parse(codec.decode(codec.encode(json)));
+  for (const [n, i] of [
+    ["1.234567890123e18", "1234567890123000000"],
+    ["-1234567890123E+6 ", "-1234567890123000000"],
+    ["9007199254740993.0", "9007199254740993"],
+  ])
+    expect(again(`{"i":${n},"d":${n},"v":${n}}`)).toEqual({ i, d: Number(n), v: Number(n) });
+  expect(() => again('{"i":9007199254740993.5}')).toThrow(Mismatch);
+});
+
+test("an optional Avro value is one part", () => {
+  const codec = avro({ type: "array", items: ["null", "int"] });
+  const json = `[${"1,".repeat(500_000)}null]`;
+  expect(codec.decode(codec.encode(json))).toHaveLength(json.length);
+});

@@ -43,7 +43,8 @@ class Decoder {
 
   read(type: AvroType, depth: number): string {
     if (depth > valueDepthMax) throw new Mismatch(`is nested deeper than ${valueDepthMax}`);
-    if (++this.#parts > partsMax) throw new Mismatch(`has more than ${partsMax} parts`);
+    if (type.kind !== "union" && ++this.#parts > partsMax)
+      throw new Mismatch(`has more than ${partsMax} parts`);
     switch (type.kind) {
       case "null":
         return "null";

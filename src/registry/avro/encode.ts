@@ -6,7 +6,7 @@
 // Why our own: a library needs a walk like this one before it (unions, longs, decimals, paths), and bounds no sizes.
 
 import { Buffer } from "node:buffer";
-import { toTwosComplement } from "../../bytes/decimal.ts";
+import { scaled, toTwosComplement } from "../../bytes/decimal.ts";
 import { unreachable } from "../../assert.ts";
 import { Mismatch, pointerTo, valueBytesMax, valueDepthMax, within } from "../codec.ts";
 import { digitsOf, isJsonObject, isRawNumber, shown } from "../exact-json.ts";
@@ -313,16 +313,6 @@ function decimalBytes(type: AvroType, value: unknown): Buffer {
     throw wrong(type, value);
   const bytesMin = type.kind === "fixed" ? Math.min(type.size, 1_000) : 1;
   return Buffer.from(toTwosComplement(unscaled, bytesMin));
-}
-
-/** The number times 10^scale; null unless that is an integer. */
-function scaled(text: string, scale: number): bigint | null {
-  const parts = /^(-?\d{1,1000})(?:\.(\d{1,1000}))?(?:e([+-]?\d{1,3}))?$/i.exec(text);
-  if (parts === null) return null;
-  const [digits, fraction] = [BigInt(parts[1] + (parts.at(2) ?? "")), parts.at(2) ?? ""];
-  const shift = BigInt(scale + Number(parts.at(3) ?? 0) - fraction.length);
-  if (shift >= 0n) return digits * 10n ** shift;
-  return digits % 10n ** -shift === 0n ? digits / 10n ** -shift : null;
 }
 
 const isNumber = (value: unknown): boolean => typeof value === "number" || isRawNumber(value);

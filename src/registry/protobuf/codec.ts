@@ -20,6 +20,7 @@ import {
 import { nestedTypes } from "@bufbuild/protobuf/reflect";
 import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { AnySchema } from "@bufbuild/protobuf/wkt";
+import { scaled } from "../../bytes/decimal.ts";
 import { parseIsoTime } from "../../iso-time.ts";
 import {
   Mismatch,
@@ -32,6 +33,10 @@ import {
 import { isJsonObject, shown } from "../exact-json.ts";
 import type { SchemaSource } from "../format.ts";
 import { protobuf } from "./format.ts";
+
+/** Many digits, or an exponent. */
+const mayRound = /[\d.]{16}|\de\+?\d+\s*[,\]}]/i;
+const longInteger = /^-?\d{16,}$/;
 
 export function protobufCodec(source: SchemaSource): Codec {
   const { file, registry: types } = protobuf.parse(source);
@@ -47,10 +52,7 @@ export function protobufCodec(source: SchemaSource): Codec {
     encode: function encode(text): Uint8Array {
       const probe = withFalseDaysSpoiled(text);
       if (probe !== text) encode(probe);
-      // As a string, an int64 keeps its digits.
-      const json = parseValue(text, (digits) =>
-        /^-?\d{16,}$/.test(digits) ? digits : Number(digits),
-      );
+      const json = parseValue(text, forInt64, mayRound);
       if (!isJsonObject(json)) throw new Mismatch(`must be an object, got ${shown(json)}`);
       // The library sets every field of every message.
       if (text.split("{").length * widest > valueBytesMax)
@@ -60,8 +62,8 @@ export function protobufCodec(source: SchemaSource): Codec {
       if (message === undefined)
         throw new Mismatch(`must name a message of the schema, got ${shown(name)}`, "/@type");
       try {
-        if (hasValues && /\d{16}/.test(text))
-          restoreNumbers({ json: fields, rounded: parseValue(text, Number) }, message, types);
+        if (hasValues && mayRound.test(text))
+          restoreNumbers({ json: fields, rounded: parseValue(text, forValue) }, message, types);
         return Buffer.concat([
           prefixes.get(message)!,
           toBinary(message, fromJson(message, fields, { registry: types })),
@@ -101,10 +103,18 @@ function withFalseDaysSpoiled(json: string): string {
   );
 }
 
-/**
- * In a Value, digits as a string would stay a string. They become a number again, in place, if that is printed with the same
- * digits. `rounded`: the same JSON with doubles.
- */
+/** As a string, an int64 keeps its digits. */
+function forInt64(text: string): string | number {
+  if (longInteger.test(text)) return text;
+  const size = Math.abs(Number(text));
+  return size < 2 ** 53 || size > 2 ** 64 ? Number(text) : String(scaled(text, 0) ?? text);
+}
+
+/** A double, but for an integer that it would print with other digits. */
+const forValue = (text: string): string | number =>
+  longInteger.test(text) && String(Number(text)) !== text ? text : Number(text);
+
+/** In a Value, digits as a string would stay a string. They become a number again, in place, where `rounded` has one. */
 function restoreNumbers(
   { json, rounded }: { json: unknown; rounded: unknown },
   type: JsonType,
@@ -118,7 +128,7 @@ function restoreNumbers(
     const [inner, double] = [own && memberType(own, name), doubles[name]];
     if (inner === undefined) continue;
     if (typeof double !== "number") restoreNumbers({ json: value, rounded: double }, inner, types);
-    else if (isFree(inner) && String(double) === value) members[name] = double;
+    else if (isFree(inner)) members[name] = double;
   }
 }
 
