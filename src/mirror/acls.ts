@@ -7,8 +7,10 @@ import { countWhile } from "../binary-search.ts";
 import type { RowChange } from "../cluster/security-state.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault } from "../errors.ts";
+import { portions } from "../portions.ts";
 import { aclFault, aclTable, appliesTo, keyOf, type Acl } from "../security/acls.ts";
 import { theNode } from "../security/principals.ts";
+import type { Link } from "./ownership.ts";
 import { changeRows, checkSameOwners, type MirrorParts } from "./site.ts";
 import { mirroredAclTable, mirrorTable, type Mirror } from "./tables.ts";
 
@@ -16,8 +18,11 @@ const aclsPerCommand = 100;
 
 type Names = Partial<Record<Acl["resourceType"], ReadonlySet<string>>>;
 
+type Parts = MirrorParts & { readonly mirror: Mirror };
+type Change = { readonly key: string; readonly acl: Acl; readonly adds: boolean };
+
 export async function copyAcls(
-  parts: MirrorParts & { readonly mirror: Mirror },
+  parts: Parts,
   theirs: readonly Acl[],
   { topics, groupIds }: { topics: readonly TopicState[]; groupIds: readonly string[] },
 ): Promise<void> {
@@ -47,11 +52,39 @@ export async function copyAcls(
     .filter(([key, { acl }]) => !wanted.has(key) && scope[acl.resourceType]?.has(acl.name))
     .map(([key, { acl }]) => ({ key, acl, adds: false }));
   // What takes rights away goes first.
-  const grants = ({ acl, adds }: (typeof added)[number]) =>
-    Number(adds === (acl.permission === "allow"));
+  const grants = ({ acl, adds }: Change) => Number(adds === (acl.permission === "allow"));
   const changes = [...added, ...removed].sort((a, b) => grants(a) - grants(b));
-  while (changes.length > 0) {
-    const some = changes.splice(0, aclsPerCommand);
+  await commit(parts, topics, changes);
+}
+
+/** For copies that do not follow the source, as when it has deleted the topic. Denials stay, for the records do. */
+export async function revokeAcls(link: Link, topics: readonly TopicState[]): Promise<void> {
+  const names = new Set(topics.map(({ name }) => name));
+  const rights = [...link.security.rows(mirroredAclTable)].filter(
+    ([, { mirror, acl }]) =>
+      mirror === link.mirror.name &&
+      acl.permission === "allow" &&
+      acl.resourceType === "topic" &&
+      names.has(acl.name),
+  );
+  if (rights.length === 0) return;
+  // ACLs come with the last page of groups.
+  const { acls } = await link.remote.ask("clients", {
+    topics: "",
+    from: "\uffff",
+    takesPart: true,
+  });
+  if (acls === null) return;
+  const wanted = narrowed(acls, { topic: names });
+  const gone = rights.flatMap(([key, { acl }]) =>
+    wanted.has(key) ? [] : { key, acl, adds: false },
+  );
+  await commit(link, topics, gone);
+}
+
+async function commit(parts: Parts, topics: readonly TopicState[], changes: readonly Change[]) {
+  const mirror = parts.mirror.name;
+  for (const some of portions(changes, aclsPerCommand)) {
     const rows = some.flatMap(({ key, acl, adds }): RowChange[] =>
       adds
         ? [aclTable.put(key, acl), mirroredAclTable.put(key, { mirror, acl })]
@@ -62,7 +95,7 @@ export async function copyAcls(
       throw new Fault("precondition_failed", "Cannot copy ACLs: another node does it now");
     await changeRows(parts, [mirrorTable.replace(mirror, parts.mirror, parts.mirror), ...rows]);
     for (const { acl, adds } of some)
-      security.audit.changed(theNode, adds ? "acl.add" : "acl.remove", { ...acl, mirror });
+      parts.security.audit.changed(theNode, adds ? "acl.add" : "acl.remove", { ...acl, mirror });
   }
 }
 

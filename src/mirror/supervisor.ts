@@ -7,6 +7,7 @@ import { isBeingRestored, isMirrored, isMirroredConfig } from "../cluster/topic-
 import { effective } from "../cluster/topic-settings.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, refusalOf, granted } from "../errors.ts";
+import { revokeAcls } from "./acls.ts";
 import { askClients, copyClients, type CopiedClients } from "./clients.ts";
 import { lacks, sampleBefore, sourceHasLost } from "./divergence.ts";
 import { adviceFor, type Footholds } from "./groups.ts";
@@ -61,6 +62,7 @@ export class Supervisor {
   #copies: ReadonlyMap<string, Copy> = new Map();
   #completeAt = 0;
   #clientsDue = -Infinity;
+  #revokingDue = -Infinity;
   /** When they were last copied; null: not since this node leads. */
   #clients: CopiedClients | null = null;
   readonly #footholds: Footholds = new Map();
@@ -119,6 +121,7 @@ export class Supervisor {
     const isLast = due.some(({ isReleased }) => isReleased);
     if (isLast && !isNoted(this.#ahead(), aheadOf(link, mirror.name))) await this.#report();
     await mapBounded(due, (copy) => this.#attempt(copy.topic.name, () => this.#switch(copy)));
+    await this.#attempt(null, () => this.#revokeAcls());
     if (mirror.back === null) return;
     const from = unsealed(link, mirror.back);
     await remote.ask("link", {
@@ -127,6 +130,16 @@ export class Supervisor {
       needed: [],
     });
     await changeRows(link, [mirrorTable.replace(mirror.name, mirror, { ...mirror, back: null })]);
+  }
+
+  async #revokeAcls(): Promise<void> {
+    const link = this.#link;
+    if (!link.mirror.acls || link.world.monotonic() < this.#revokingDue) return;
+    const strays = topicsOf(link, link.mirror.name).filter(
+      (topic) => isMirrored(topic) && !this.#copies.has(topic.name),
+    );
+    if (strays.length > 0) await revokeAcls(link, strays);
+    this.#revokingDue = link.world.monotonic() + everyMs.clients;
   }
 
   /** When it is due, and before each step of a switch. */

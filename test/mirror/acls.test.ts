@@ -1,7 +1,10 @@
 import { expect, spyOn, test } from "bun:test";
+import { resourceTypes } from "../../src/authorize.ts";
 import { narrowed } from "../../src/mirror/acls.ts";
 import * as acls from "../../src/security/acls.ts";
+import { theNode } from "../../src/security/principals.ts";
 import { aclOf } from "../security/secure-node.ts";
+import { mirrored } from "./two-sites.ts";
 
 test.each(["literal", "prefixed"] as const)(
   "a %s ACL finds its names without trying all",
@@ -17,3 +20,26 @@ test.each(["literal", "prefixed"] as const)(
     }
   },
 );
+
+test("the copy of a deleted topic loses the rights that the source revokes, and gains none", async () => {
+  const { world, a, b } = await mirrored();
+  const [revoked, kept, late] = ["x", "y", "z"].map((who) => aclOf(who, "read", "topic", "t*"));
+  const denied = { ...late, permission: "deny" } as const;
+  await world.until(acls.addAcls(a.security, theNode, [revoked, kept, denied]));
+  await world.run(7_000);
+  await world.until(a.broker.topics.delete("t"));
+  await world.run(2_000);
+  await world.until(acls.removeAcls(a.security, theNode, [revoked, denied]));
+  await world.until(acls.addAcls(a.security, theNode, [late]));
+  await world.run(7_000);
+  expect(acls.findAcls(b.security, {}).map(acls.aclText)).toEqual([
+    "allow User:y read topic literal t from *",
+    "deny User:z read topic literal t from *",
+  ]);
+}, 60_000);
+
+test("a source plants no ACL but of topics and groups", () => {
+  const all = resourceTypes.map((type) => aclOf("x", "all", type, "*"));
+  const found = narrowed(all, { topic: new Set(["kafka-cluster"]) });
+  expect([...found.values()]).toMatchObject([{ resourceType: "topic" }]);
+});
