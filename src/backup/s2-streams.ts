@@ -56,7 +56,9 @@ export async function restoreS2Streams(
       deletedAt: null,
     };
     const config = streamConfigOf(home.config, saved.config);
-    const stream = { ...saved, basin: basin.name, topicId, config, requestHash: null };
+    // It was read after the cut. At an offset beyond the restored end, no new token would replace it.
+    const fence = saved.fence && { ...saved.fence, at: 0 };
+    const stream = { ...saved, fence, basin: basin.name, topicId, config, requestHash: null };
     await catalog.change((table) =>
       table.basins.has(home.name) ? null : basinRecord(home.name, home),
     );

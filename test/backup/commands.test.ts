@@ -7,7 +7,9 @@ import { connect } from "../../edge/client/client.ts";
 import { reachCluster } from "../../src/backup/cluster-client.ts";
 import { backupSamples } from "../../src/backup/age.ts";
 import { manifestKey } from "../../src/backup/manifest.ts";
+import * as s2Streams from "../../src/backup/s2-streams.ts";
 import { granted, refuse } from "../../src/errors.ts";
+import { Catalog } from "../../src/s2/catalog.ts";
 import { aclTable } from "../../src/security/acls.ts";
 import { quotaTable } from "../../src/security/quota-table.ts";
 import { startCluster } from "rivulet/test";
@@ -294,4 +296,28 @@ test("a proxy's 413 is told as its limit, and not tried again", async () => {
     code: "body_too_large",
     retryable: false,
   });
+});
+
+test("an S2 fence from behind the cut does not outlast one that is set after the restore", async () => {
+  using folder = newFolder();
+  await using a = await startSite();
+  await using b = await startSite();
+  const append = "POST /streams/log/records";
+  const [early, late, anew] = ["early", "late", "anew"].map((body) => ({
+    headers: [["", "fence"]],
+    body,
+  }));
+  await s2(a, "POST /basins", { basin: "my-basin" });
+  await s2(a, "POST /streams", { stream: "log" });
+  await s2(a, append, { records: [early] });
+  const saving = spyOn(s2Streams, "savedS2Streams").mockImplementation(async (...all) => {
+    saving.mockRestore();
+    await s2(a, append, { records: [late, late, late] });
+    return await s2Streams.savedS2Streams(...all);
+  });
+  await ran(a, `backup ${folder.path}`);
+  await ran(b, `restore ${folder.path}`);
+  await s2(b, append, { records: [anew] });
+  const { streams } = await new Catalog(systemWorld, b.broker).table();
+  expect(streams.get("my-basin")!.get("log")!.fence).toEqual({ token: "anew", at: 2 });
 });
