@@ -52,7 +52,6 @@ export async function copyAcls(
     .filter(([key, { acl }]) => !wanted.has(key) && scope[acl.resourceType]?.has(acl.name))
     .map(([key, { acl }]) => ({ key, acl, adds: false }));
   // What takes rights away goes first.
-  const grants = ({ acl, adds }: Change) => Number(adds === (acl.permission === "allow"));
   const changes = [...added, ...removed].sort((a, b) => grants(a) - grants(b));
   await commit(parts, topics, changes);
 }
@@ -120,3 +119,5 @@ function coveredBy(acl: Acl, sorted: readonly string[]): readonly string[] {
   const end = countWhile(sorted, (name) => name < acl.name || appliesTo(acl, name));
   return sorted.slice(countWhile(sorted, isBefore), end);
 }
+
+const grants = ({ acl, adds }: Change) => Number(adds === (acl.permission === "allow"));
