@@ -1,13 +1,27 @@
 // A value comes out of a query as it went in, or the statement is refused.
 
 import { expect, test } from "bun:test";
+import { builtIn } from "../../src/sql/functions/catalogue.ts";
+import { defineFunction } from "../../src/sql/functions/define.ts";
 import { Sandbox } from "../../src/sql/sandbox.ts";
 
 const topic = (name: string, more = "format='JSON'"): string =>
   `WITH (kafka_topic='${name}', partitions=1, ${more})`;
 
+const functions = builtIn.with(
+  defineFunction({
+    name: "IDS",
+    args: [],
+    returns: "STRUCT<`id` INT, ID INT>",
+    call: () => ({ ID: 2, id: 1 }),
+  }),
+);
+
 async function after(script: string): Promise<Sandbox> {
-  const sandbox = new Sandbox({ settings: { "auto.offset.reset": "earliest" } });
+  const sandbox = new Sandbox({
+    settings: { "auto.offset.reset": "earliest" },
+    environment: { functions },
+  });
   await sandbox.run(`CREATE STREAM s (a INT, b INT, v INT) ${topic("s")}; ${script}`);
   return sandbox;
 }
@@ -77,4 +91,13 @@ test("who follows an outer join of windows gets the bounds from either side", as
     CREATE VIEW out AS SELECT y.a, y.n FROM x RIGHT JOIN y ON x.a = y.a;
     INSERT INTO s VALUES (7, 2, 0);`);
   expect(await outOf(sandbox)).toEqual(["[7,0,3600000,1]"]);
+});
+
+test("ID does not take the value of a field id", async () => {
+  const sandbox = await after(`
+    CREATE STREAM one ("id" INT) ${topic("t")};
+    CREATE STREAM two ("id" INT, id INT) ${topic("t")};
+    CREATE STREAM out AS SELECT *, IDS() AS ids FROM two;
+    INSERT INTO one VALUES (1);`);
+  expect(await outOf(sandbox)).toEqual(['[1,null,{"id":1,"ID":2}]']);
 });

@@ -1,7 +1,7 @@
 // Values as JSON and back, as ksqlDB has them: times as numbers, bytes in base64, no digit of a BIGINT or DECIMAL lost.
 //
-// Reading is lenient: a member matches a field whose name is its own in upper case, numbers may stand in strings, times
-// may be ISO 8601, and anything can be read as a STRING.
+// Reading is lenient: a member without a field of its own name matches the one in upper case, numbers may stand in strings,
+// times may be ISO 8601, and anything can be read as a STRING.
 
 import { parseAnyNames } from "../../bytes/numeric-names.ts";
 import { digitsOf, isJsonObject, parseExact } from "../../registry/exact-json.ts";
@@ -123,6 +123,7 @@ function structReader({ fields }: StructType, doubt: Doubt): (json: unknown) => 
   const readers = fields.map(({ type }) => readerOf(type, doubt));
   /** How each field was last spelled: records of a topic mostly agree. */
   const spellings = fields.map(({ name }) => name);
+  const names = new Set(spellings);
   return (json) => {
     if (!isJsonObject(json)) return undefined;
     let byUpperCase: Map<string, string> | undefined;
@@ -130,7 +131,11 @@ function structReader({ fields }: StructType, doubt: Doubt): (json: unknown) => 
       let member = memberOf(json, name);
       if (member === undefined && spellings[at] !== name) member = memberOf(json, spellings[at]);
       if (member === undefined) {
-        byUpperCase ??= new Map(Object.keys(json).map((key) => [key.toUpperCase(), key]));
+        byUpperCase ??= new Map(
+          Object.keys(json)
+            .filter((key) => !names.has(key))
+            .map((key) => [key.toUpperCase(), key]),
+        );
         const spelling = byUpperCase.get(name);
         if (spelling === undefined) return null;
         member = json[(spellings[at] = spelling)];

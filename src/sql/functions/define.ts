@@ -170,10 +170,11 @@ function checked(value: unknown, type: SqlType): Value | undefined {
     }
     case "STRUCT": {
       if (!isJsonObject(value) || value instanceof Promise) return undefined;
+      const names = new Set(type.fields.map(({ name }) => name));
       const members = new Map(
-        Object.entries(value).flatMap(([name, item]) => [
-          [name.toUpperCase(), item],
-          [name, item],
+        Object.entries(value).map(([name, item]) => [
+          names.has(name) ? name : name.toUpperCase(),
+          item,
         ]),
       );
       return type.fields.map((field) => fromUser(members.get(field.name), field.type));
