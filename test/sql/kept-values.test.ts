@@ -101,3 +101,11 @@ test("ID does not take the value of a field id", async () => {
     INSERT INTO one VALUES (1);`);
   expect(await outOf(sandbox)).toEqual(['[1,null,{"id":1,"ID":2}]']);
 });
+
+test("a struct finds the keys of an Avro map with their dots", async () => {
+  const sandbox = await after(`
+    CREATE STREAM t (m MAP<STRING, INT>) ${topic("t", "value_format='AVRO'")};
+    CREATE STREAM out (m STRUCT<"http.status" INT>) ${topic("t", "value_format='AVRO'")};
+    INSERT INTO t VALUES (MAP('http.status' := 200));`);
+  expect(await outOf(sandbox)).toEqual(['[{"http.status":200}]']);
+});

@@ -119,6 +119,21 @@ function schemaOf(type: SqlType, name: string): unknown {
   }
 }
 
+/** With "_" for the dots of a name, where the schema has it so. A map's keys may have dots, and so may names from other registries. */
+export function asWritten(type: SqlType, found: SqlType | undefined): SqlType {
+  if (type.kind === "ARRAY" && found?.kind === "ARRAY")
+    return { ...type, item: asWritten(type.item, found.item) };
+  if (type.kind === "MAP" && found?.kind === "MAP")
+    return { ...type, value: asWritten(type.value, found.value) };
+  if (type.kind !== "STRUCT" || found?.kind !== "STRUCT") return type;
+  const parts = new Map(found.fields.map((field) => [field.name.toUpperCase(), field.type]));
+  const fields = type.fields.map(({ name: own, type: part }) => {
+    const name = parts.has(own.toUpperCase()) ? own : own.replaceAll(".", "_");
+    return { name, type: asWritten(part, parts.get(name.toUpperCase())) };
+  });
+  return { ...type, fields };
+}
+
 const bytesShape: Shape = {
   type: BYTES,
   toPlain: (text: string) => fromLatin1(text)!.toBase64(),

@@ -11,16 +11,8 @@ import { Mismatch } from "../../registry/codec.ts";
 import { parseExact } from "../../registry/exact-json.ts";
 import { InvalidSchema, type SchemaSource } from "../../registry/format.ts";
 import { fail, SqlError, type SqlCode } from "../errors.ts";
-import {
-  structOf,
-  typesIn,
-  typeText,
-  type Column,
-  type Row,
-  type SqlType,
-  type Value,
-} from "../types.ts";
-import { avro } from "./avro.ts";
+import { structOf, typesIn, type Column, type Row, type SqlType, type Value } from "../types.ts";
+import { asWritten, avro } from "./avro.ts";
 import { delimited } from "./delimited.ts";
 import { jsonSchema } from "./json-schema.ts";
 import { jsonTextReader, jsonTextWriter } from "./json-values.ts";
@@ -166,7 +158,7 @@ export function inferColumns(
     "Cannot read the schema",
     () => language.shapeOf(source, spec.fullSchemaName).type,
   );
-  const type = found && (spec.keepsCase ? found : renamed(found, (name) => name.toUpperCase()));
+  const type = found && (spec.keepsCase ? found : upperCased(found));
   if (type !== undefined && isUnwrapped(spec))
     return [{ name: spec.isKey ? "ROWKEY" : "ROWVAL", type }];
   if (type !== undefined && type.kind !== "STRUCT")
@@ -179,12 +171,12 @@ export function inferColumns(
   return [...type.fields];
 }
 
-function renamed(type: SqlType, rename: (name: string) => string): SqlType {
-  if (type.kind === "ARRAY") return { ...type, item: renamed(type.item, rename) };
-  if (type.kind === "MAP") return { ...type, value: renamed(type.value, rename) };
+function upperCased(type: SqlType): SqlType {
+  if (type.kind === "ARRAY") return { ...type, item: upperCased(type.item) };
+  if (type.kind === "MAP") return { ...type, value: upperCased(type.value) };
   if (type.kind !== "STRUCT") return type;
   return structOf(
-    type.fields.map((field) => ({ name: rename(field.name), type: renamed(field.type, rename) })),
+    type.fields.map((field) => ({ name: field.name.toUpperCase(), type: upperCased(field.type) })),
   );
 }
 
@@ -285,9 +277,7 @@ function schemaCodec(language: Language, source: SchemaSource, spec: FormatSpec)
     source,
     spec.schema?.source === source ? spec.fullSchemaName : undefined,
   );
-  // A dot is written as "_". Only schemas from other registries have one in a name.
-  const isDotless = language === avro && !typeText(shape.type ?? null).includes(".");
-  const written = isDotless ? renamed(type, (name) => name.replaceAll(".", "_")) : type;
+  const written = language === avro ? asWritten(type, shape.type) : type;
   const read = jsonTextReader(written, (json) => toPlain(shape, json));
   const write = jsonTextWriter(type);
   return {
