@@ -1,9 +1,21 @@
 // A value comes out of a query as it went in, or the statement is refused.
 
 import { expect, test } from "bun:test";
+import { createFormat } from "../../src/sql/formats/format.ts";
 import { builtIn } from "../../src/sql/functions/catalogue.ts";
 import { defineFunction } from "../../src/sql/functions/define.ts";
 import { Sandbox } from "../../src/sql/sandbox.ts";
+import {
+  arrayOf,
+  BIGINT,
+  mapOf,
+  STRING,
+  TIME,
+  TIMESTAMP,
+  type SqlType,
+  type Value,
+} from "../../src/sql/types.ts";
+import { avroRecord } from "../registry/order-schemas.ts";
 
 const topic = (name: string, more = "format='JSON'"): string =>
   `WITH (kafka_topic='${name}', partitions=1, ${more})`;
@@ -108,4 +120,43 @@ test("a struct finds the keys of an Avro map with their dots", async () => {
     CREATE STREAM out (m STRUCT<"http.status" INT>) ${topic("t", "value_format='AVRO'")};
     INSERT INTO t VALUES (MAP('http.status' := 200));`);
   expect(await outOf(sandbox)).toEqual(['[{"http.status":200}]']);
+});
+
+const nested = (value: Value): Value[] => [[[["k", value]], null]];
+
+test.each<[object, SqlType, Value, number, Value]>([
+  [
+    { logicalType: "timestamp-micros" },
+    TIMESTAMP,
+    1700000000123999,
+    1700000000123,
+    1700000000123000,
+  ],
+  [
+    { logicalType: "timestamp-nanos" },
+    TIMESTAMP,
+    1700000000123999999n,
+    1700000000123,
+    1700000000123000000n,
+  ],
+  [{ logicalType: "local-timestamp-micros" }, TIMESTAMP, -1, -1, -1000],
+  [{ logicalType: "time-micros" }, TIME, 86399999999, 86399999, 86399999000],
+  [{ "connect.name": "io.debezium.time.MicroTimestamp" }, TIMESTAMP, 5001, 5, 5000],
+  [{ logicalType: "timestamp-millis" }, TIMESTAMP, 5, 5, 5],
+])("Avro's %j is a time in ms, and a BIGINT as it is", (unit, type, count, ms, back) => {
+  const items = ["null", { type: "map", values: { type: "long", ...unit } }];
+  const text = JSON.stringify(avroRecord("R", { t: { type: "array", items } }));
+  const source = { type: "AVRO", text, references: [] } as const;
+  const [times, counts, texts] = [type, BIGINT, STRING].map((each) => {
+    const columns = [{ name: "T", type: arrayOf(mapOf(STRING, each)) }];
+    return createFormat(
+      { name: "AVRO", isKey: false, columns, schema: { id: 1, source } },
+      { sourceOf: () => source, idOf: () => 1 },
+    );
+  });
+  const bytes = counts.encode(nested(count));
+  expect([times, counts, texts].map(({ decode }) => decode(bytes))).toEqual(
+    [ms, count, `${count as number}`].map(nested),
+  );
+  expect(counts.decode(times.encode(nested(ms)))).toEqual(nested(back));
 });

@@ -29,6 +29,7 @@ import {
   TIMESTAMP,
   type SqlType,
 } from "../types.ts";
+import { fineTimeShape } from "./fine-times.ts";
 import {
   arrayShape,
   entriesShape,
@@ -140,7 +141,7 @@ const bytesShape: Shape = {
   fromPlain: (text: string) => latin1(Uint8Array.fromBase64(text)),
 };
 
-/** By kind, or by kind and logical type. Times finer than milliseconds stay numbers. */
+/** By kind, or by kind and logical type. */
 const simpleShapes: Readonly<Partial<Record<string, Shape>>> = {
   boolean: { type: BOOLEAN },
   int: { type: INTEGER },
@@ -184,6 +185,7 @@ function shapeOfType(type: AvroType, shapeOf: (type: AvroType) => Shape): Shape 
   if (digits !== null) return { type: decimal(digits.precision, digits.scale) };
   return (
     simpleShapes[`${type.kind} ${String(type.properties.logicalType)}`] ??
+    (type.kind === "long" ? fineTimeShape(type.properties) : undefined) ??
     simpleShapes[type.kind] ??
     unknownShape
   );

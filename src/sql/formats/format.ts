@@ -14,6 +14,7 @@ import { fail, SqlError, type SqlCode } from "../errors.ts";
 import { structOf, typesIn, type Column, type Row, type SqlType, type Value } from "../types.ts";
 import { asWritten, avro } from "./avro.ts";
 import { delimited } from "./delimited.ts";
+import { markTimes } from "./fine-times.ts";
 import { jsonSchema } from "./json-schema.ts";
 import { jsonTextReader, jsonTextWriter } from "./json-values.ts";
 import { kafka } from "./kafka.ts";
@@ -280,12 +281,15 @@ function schemaCodec(language: Language, source: SchemaSource, spec: FormatSpec)
   const written = language === avro ? asWritten(type, shape.type) : type;
   const read = jsonTextReader(written, (json) => toPlain(shape, json));
   const write = jsonTextWriter(type);
+  const mayBeFiner = language === avro && spec.schema !== undefined;
   return {
     read: (bytes) => read(codec.decode(bytes)),
     write(value) {
       const text = write(value);
       const plain: unknown = /\d[.E]|\d{16}/.test(text) ? parseExact(text) : parseAnyNames(text);
-      return codec.encode(JSON.stringify(fromPlain(shape, plain)));
+      return codec.encode(
+        JSON.stringify(fromPlain(shape, mayBeFiner ? markTimes(plain, type) : plain)),
+      );
     },
   };
 }

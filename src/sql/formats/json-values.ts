@@ -22,9 +22,12 @@ interface Doubt {
 /** In prepared JSON: a part whose form depends on the type that reads it. undefined: it stands within a JSON text. */
 export class ByType {
   readonly as: (kind?: SqlType["kind"]) => unknown;
+  /** It comes of a number that JSON.parse may have changed. */
+  readonly needsDigits: boolean;
 
-  constructor(as: ByType["as"]) {
+  constructor(as: ByType["as"], { needsDigits = false } = {}) {
     this.as = as;
+    this.needsDigits = needsDigits;
   }
 
   toJSON(): unknown {
@@ -66,7 +69,10 @@ export function jsonTextReader(
 function readerOf(type: SqlType, doubt: Doubt): Reader {
   const read = presentReader(type, doubt);
   return (json) => {
-    while (json instanceof ByType) json = json.as(type.kind);
+    while (json instanceof ByType) {
+      doubt.isRaised ||= json.needsDigits;
+      json = json.as(type.kind);
+    }
     if (json === null || json === undefined) return null;
     return read(json) ?? fail("invalid_value", `Cannot read ${kindOf(json)} as ${typeText(type)}`);
   };
