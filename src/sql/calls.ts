@@ -14,6 +14,8 @@ import type { List } from "./values.ts";
 /** A state is a value that survives msgpack, and is never changed in place. */
 export interface Aggregate {
   readonly type: SqlType;
+  /** After widening. The form of a state may depend on them. */
+  readonly argumentTypes: readonly (SqlType | null)[];
   readonly init: () => Value;
   readonly add: (state: Value, row: Row) => Value;
   /** Absent where a row cannot be taken back: such a call cannot aggregate a table. */
@@ -35,6 +37,7 @@ export function compileAggregate(call: Call, scope: Scope): Aggregate {
   const argsOf = generator.program.finish(args, "array") as (row: Row) => List;
   return {
     type,
+    argumentTypes: args.map((arg) => arg.type),
     init: () => fold.init(),
     add: failing((state, row: Row) => fold.add(state, argsOf(row))),
     ...(fold.remove && { remove: failing((state, row: Row) => fold.remove!(state, argsOf(row))) }),

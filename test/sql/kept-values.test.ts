@@ -160,3 +160,15 @@ test.each<[object, SqlType, Value, number, Value]>([
   );
   expect(counts.decode(times.encode(nested(ms)))).toEqual(nested(back));
 });
+
+test.each([
+  ["AVG(x)", "v / 2e0", "same types"],
+  ["COUNT(DISTINCT x)", "ARRAY[v]", "same types"],
+  ["AVG(x)", "CAST(v AS BIGINT)", "replaced"],
+  ["COUNT(x)", "ARRAY[v]", "replaced"],
+])("%s of %s, and then of an INT: %s", async (call, first, outcome) => {
+  const of = (x: string) =>
+    `CREATE OR REPLACE VIEW out AS SELECT ${call} AS n FROM (SELECT ${x} AS x FROM s);`;
+  const sandbox = await after(of(first));
+  expect(await sandbox.run(of("v")).then(() => "replaced", String)).toContain(outcome);
+});

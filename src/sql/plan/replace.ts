@@ -1,6 +1,7 @@
 // IF NOT EXISTS and OR REPLACE: when a name may be used again. What has been written and stored must stay readable.
 
 import { isDeepStrictEqual } from "node:util";
+import { compileAggregate } from "../calls.ts";
 import type { Catalogue, PersistentQuery, Source } from "../catalogue.ts";
 import { fail } from "../errors.ts";
 import type { ChangePlan, Planning } from "../plan.ts";
@@ -10,7 +11,7 @@ import { change } from "./change.ts";
 import { describeStep } from "./describe-steps.ts";
 import { selectionOf } from "./result.ts";
 import type { Dialect } from "./select.ts";
-import { inputsOf, lastStepsOf, stepsOf, type Step } from "./steps.ts";
+import { inputsOf, lastStepsOf, scopeOf, stepsOf, type Environment, type Step } from "./steps.ts";
 
 /** A plan to do nothing, where IF NOT EXISTS finds the name taken. Throws SqlError where that is an error. */
 export function checkName(
@@ -91,6 +92,11 @@ export function inheritance(
       "invalid_statement",
       "A query can be replaced only by one with the same sources, joins, keys, windows and aggregates. To change those, drop it first",
     );
+  if (!isDeepStrictEqual(aggregatedTypes(old, environment), aggregatedTypes(step, environment)))
+    fail(
+      "invalid_statement",
+      "What replaces a query must give its aggregates values of the same types. To change those, drop it first",
+    );
   const [before, now] = [old, step].map((each) => lastStepsOf(each).map(describeStep));
   const isRefiltered =
     step.yields === "table" && (replaced.isRefiltered || !isDeepStrictEqual(before, now));
@@ -107,4 +113,15 @@ function stateOf(top: Step): unknown[] {
     const made = inputs.map((each) => [describeStep(each), each.kind === "project" && each.slots]);
     return [describeStep(step), step.kind === "rekey" ? [] : step.slots, made];
   });
+}
+
+/** A subquery may change them under the same names. Only a plain COUNT keeps nothing of its values. */
+function aggregatedTypes(top: Step, environment: Environment): unknown[] {
+  return stepsOf(top)
+    .filter((step) => step.kind === "aggregate")
+    .flatMap(({ calls, input }) =>
+      calls
+        .filter((call) => call.distinct || call.name.toUpperCase() !== "COUNT")
+        .map((call) => compileAggregate(call, scopeOf(input.slots, environment)).argumentTypes),
+    );
 }
