@@ -83,13 +83,13 @@ export function fingerprint(value: Value, type: SqlType): string {
   }
 }
 
-/** With the entries of its maps in one order, so that equal values have equal bytes. Keys in changelogs have this order. */
+/** With the entries of its maps in one order and no -0, so that equal values have equal bytes. Keys in changelogs have this order. */
 export function canonical(value: Value, type: SqlType): Value {
   if (value === null) return null;
   if (type.kind === "ARRAY") return (value as List).map((item) => canonical(item, type.item));
   if (type.kind === "STRUCT")
     return type.fields.map((field, at) => canonical((value as List)[at], field.type));
-  if (type.kind !== "MAP") return value;
+  if (type.kind !== "MAP") return value === 0 ? 0 : value;
   return (value as Entries)
     .map(([key, item]) => [canonical(key, type.key), canonical(item, type.value)])
     .toSorted(([one], [other]) =>

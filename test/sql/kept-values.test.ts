@@ -172,3 +172,11 @@ test.each([
   const sandbox = await after(of(first));
   expect(await sandbox.run(of("v")).then(() => "replaced", String)).toContain(outcome);
 });
+
+test("the group of zero has one key", async () => {
+  const sandbox = await after(`
+    CREATE TABLE out AS SELECT a * 0e0 AS k, COUNT(*) AS n FROM s GROUP BY a * 0e0;
+    INSERT INTO s VALUES (-1, 0, 0);
+    INSERT INTO s VALUES (1, 0, 0);`);
+  expect(await outOf(sandbox)).toEqual(["[0.0,1]", "[0.0,2]"]);
+});

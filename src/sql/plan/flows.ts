@@ -70,9 +70,12 @@ export function rowOf(
   return compileRow(expressions, scopeOf(over.slots, environment)).evaluate;
 }
 
-/** State finds a key by its bytes, in which equal maps may differ. */
+/** State and topics find a key by its bytes, in which equal maps and zeros may differ. */
 function asKey(evaluate: (row: Row) => Row, parts: Step["key"]): (row: Row) => Row {
-  if (!parts.some(({ type }) => typesIn(type).some(({ kind }) => kind === "MAP"))) return evaluate;
+  if (
+    !parts.some(({ type }) => typesIn(type).some(({ kind }) => kind === "MAP" || kind === "DOUBLE"))
+  )
+    return evaluate;
   return (row) => evaluate(row).map((value, at) => canonical(value, parts[at].type));
 }
 
