@@ -34,3 +34,15 @@ export async function fetchSource(
   await visit(body, contextOf(body.subject ?? ""));
   return { type: body.schemaType ?? "AVRO", text: body.schema, references };
 }
+
+/** What makes sources hold each text once: any number of small schemas may refer to the same megabytes. */
+export function textSharer(): (source: SchemaSource) => SchemaSource {
+  const texts = new Map<string, string>();
+  return (source) => {
+    const references = source.references.map(({ name, text }) => {
+      if (!texts.has(text)) texts.set(text, text);
+      return { name, text: texts.get(text)! };
+    });
+    return { ...source, references };
+  };
+}

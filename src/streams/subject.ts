@@ -7,7 +7,7 @@ import type { Registry } from "../dataflow/ports.ts";
 import { schemaPrefixBytes, unframe } from "../records/schema-id.ts";
 import type { Codec } from "../registry/codec.ts";
 import type { SchemaSource, SchemaType } from "../registry/format.ts";
-import { fetchSource, type Stored } from "../registry/schema-body.ts";
+import { fetchSource, textSharer, type Stored } from "../registry/schema-body.ts";
 import { decodeWithOrigin, encodeByOrigin, type Registered } from "./origins.ts";
 import { bytesOf, json, type Encoded, type Serde } from "./serde.ts";
 
@@ -18,8 +18,7 @@ export interface SubjectOptions {
 
 /** `T` is the caller's word; `rivulet schema types` writes it. Under `drive()` records are plain JSON. */
 export function subject<T = unknown>(name: string, { version }: SubjectOptions = {}): Serde<T> {
-  /** An unknown id is not kept: it may be given later. */
-  const readers = new Map<number, Registered>();
+  const readers = new Readers();
   let writer: Registered | undefined;
   let standIn: Serde<T> | undefined;
   return {
@@ -44,11 +43,8 @@ export function subject<T = unknown>(name: string, { version }: SubjectOptions =
     schemas: {
       async prepareToRead(payloads, registry) {
         standIn = undefined;
-        for (const id of new Set(payloads.map(idIn))) {
-          if (id === 0 || readers.has(id)) continue;
-          const reader = await readerOf(id, registry);
-          if (reader !== null) readers.set(id, reader);
-        }
+        for (const id of new Set(payloads.map(idIn)))
+          if (id !== 0) await readers.learn(id, registry);
       },
       async prepareToWrite(registry) {
         standIn = undefined;
@@ -68,13 +64,40 @@ function idIn(payload: Encoded): number {
   return typeof id === "number" ? id : 0;
 }
 
-/** An id that the registry does not know is the record's fault, and must not hold up the records around it. */
-async function readerOf(id: number, registry: Registry): Promise<Registered | null> {
-  try {
-    return { id, codec: await codecOf((await registry(`/schemas/ids/${id}`)) as Stored, registry) };
-  } catch (cause) {
-    if ((cause as { status?: number }).status !== 404) throw cause;
-    return null;
+const heldMax = 16;
+
+/**
+ * A codec has its own model of all that its schema refers to, so only the last few are held. The others serve until they are
+ * collected: records that take turns among many schemas must not cost a codec each.
+ */
+class Readers {
+  readonly #known = new Map<number, { make(): Codec; made: WeakRef<Registered> }>();
+  readonly #held: Registered[] = [];
+  readonly #sharingTexts = textSharer();
+
+  /** An id that the registry does not know is the record's fault, and must not hold up the records around it. It may be given later. */
+  async learn(id: number, registry: Registry): Promise<void> {
+    if (this.#known.has(id)) return;
+    try {
+      const stored = (await registry(`/schemas/ids/${id}`)) as Stored;
+      const source = this.#sharingTexts(await fetchSource(stored, registry));
+      const maker = await makers[source.type]();
+      const make = () => maker(source);
+      this.#known.set(id, { make, made: this.#hold({ id, codec: make() }) });
+    } catch (cause) {
+      if ((cause as { status?: number }).status !== 404) throw cause;
+    }
+  }
+
+  get(id: number): Registered | undefined {
+    const known = this.#known.get(id);
+    if (known && !known.made.deref()) known.made = this.#hold({ id, codec: known.make() });
+    return known?.made.deref();
+  }
+
+  #hold(reader: Registered): WeakRef<Registered> {
+    if (this.#held.push(reader) > heldMax) this.#held.shift();
+    return new WeakRef(reader);
   }
 }
 

@@ -126,3 +126,23 @@ test("an app reads by a schema whose id a record has named before it was given",
   await serde.schemas!.prepareToRead([naming(1)], ask);
   expect(serde.decode(naming(1))).toBe(1);
 });
+
+test("an app does not hold a model of one reference for each schema", async () => {
+  const { registry, ask } = inMemory();
+  const note = "x".repeat(100_000);
+  registry.add("Big", {
+    schema: JSON.stringify({ type: "enum", name: "Big", symbols: ["A"], note }),
+  });
+  const payloads = Array.from({ length: 100 }, (_, at) => {
+    const id = registry.add(`s${at}`, { schema: record(`R${at}`, "Big"), references: to("Big") });
+    return Uint8Array.of(0, 0, 0, 0, id, 0);
+  });
+  const serde = serdeOf("s0");
+  await serde.schemas!.prepareToRead(payloads.slice(0, 1), ask);
+  const before = heldBytes();
+  await serde.schemas!.prepareToRead(payloads, ask);
+  // A weak reference holds until the end of its turn.
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(heldBytes() - before).toBeLessThan(5_000_000);
+  for (const payload of payloads) expect(serde.decode(payload)).toEqual({ f: "A" });
+});

@@ -4,7 +4,7 @@ import { Buffer } from "node:buffer";
 import type { InputRecord, Registry } from "../../dataflow/ports.ts";
 import { messageOf } from "../../errors.ts";
 import type { SchemaSource } from "../../registry/format.ts";
-import { fetchSource, type SchemaBody } from "../../registry/schema-body.ts";
+import { fetchSource, textSharer, type SchemaBody } from "../../registry/schema-body.ts";
 import { fail } from "../errors.ts";
 import { schemaIdOf } from "../formats/format.ts";
 
@@ -66,8 +66,7 @@ function unlessAbsent(error: unknown): undefined {
 export class SchemaCache {
   /** None is forgotten: records of earlier pages may still wait in other partitions' queues. */
   readonly #sources = new Map<number, SchemaSource>();
-  /** Each text once: any number of small schemas may refer to the same megabytes. */
-  readonly #texts = new Map<string, string>();
+  readonly #sharingTexts = textSharer();
   #writtenId: number | undefined;
 
   readonly sourceOf = (id: number): SchemaSource | undefined => this.#sources.get(id);
@@ -92,13 +91,5 @@ export class SchemaCache {
 
   async register(schema: NewSchema, registry: Registry): Promise<void> {
     this.#writtenId = await register(registry, schema);
-  }
-
-  #sharingTexts(source: SchemaSource): SchemaSource {
-    const references = source.references.map(({ name, text }) => {
-      if (!this.#texts.has(text)) this.#texts.set(text, text);
-      return { name, text: this.#texts.get(text)! };
-    });
-    return { ...source, references };
   }
 }
