@@ -221,6 +221,7 @@ test.each(["draft-04", "draft-06", "draft-07", "draft/2019-09", "draft/2020-12"]
 
 test.each<[object, unknown, unknown]>([
   [{ pattern: "(?i)^a$" }, "A", "b"],
+  [{ pattern: String.raw`^[\p{L}-~\s-_]+[\\d-f]$` }, "Zoë -_e", "p{}e"],
   [{ pattern: String.raw`^[\p{L}\']+\-\\_$` }, "Zoë-\\_", "p{}-\\_"],
   [{ type: ["string", "null"], nullable: false, required: "true" }, "a", 1],
   [

@@ -195,10 +195,10 @@ function regExpOf(pattern: string, flags: string): RegExp {
   const [head = "", own = ""] = /^\(\?([ims]+)\)/.exec(pattern) ?? [];
   // A leading .* changes no verdict, but would run to the line's end from each character.
   const source = pattern.slice(head.length).replace(/^(\.\*\??)+/, "");
-  // Without that flag, \p{L} would stand for the text "p{L}".
+  // Without that flag, \p{L} would stand for the text "p{L}". With it, [\s-_] is a bad range.
   const strict = source.replace(
-    /\\([^a-z\d])/giu,
-    (_, sign: string) => `\\u{${sign.codePointAt(0)!.toString(16)}}`,
+    /\\([^a-z\d])|(\\[dsw]|\\p\{[\w=]+\})-/giu,
+    (_, sign = "-", before = "") => `${before}\\u{${sign.codePointAt(0)!.toString(16)}}`,
   );
   try {
     return new RegExp(/\\p\{/i.test(source) ? strict : source, own + flags);
