@@ -507,22 +507,22 @@ function wholeParts(
   index: number,
   { files, catalogue }: SealedRemains,
 ): Uint8Array[] | null {
-  const whole = new Map<number, Uint8Array>();
-  let count = -1;
+  const places = catalogue.stateFiles(replica, index);
+  const parts: Uint8Array[] = [];
   try {
-    for (const { file, span } of catalogue.stateFiles(replica, index))
-      for (const part of files.open(file)!.parts(span, index)) {
-        if (partSum(seedOf(logId), part) !== part.sum) return null;
-        if (whole.has(part.part)) continue;
-        whole.set(part.part, new Uint8Array(part.bytes));
-        if (part.last && count < 0) count = part.part + 1;
-      }
+    for (;;) {
+      const part = places
+        .values()
+        .map(({ file, span }) => files.open(file)!.part(span, index, parts.length))
+        .find((found) => found !== null);
+      if (part === undefined || partSum(seedOf(logId), part) !== part.sum) return null;
+      parts.push(new Uint8Array(part.bytes));
+      if (part.last) return parts;
+    }
   } catch (error) {
     if (isDamaged(error)) return null;
     throw error;
   }
-  const parts = Array.from({ length: Math.max(count, 1) }, (_, number) => whole.get(number));
-  return count > 0 && parts.every((part) => part !== undefined) ? parts : null;
 }
 
 /** Of like size: a short one would not be taken for a jump (mirror/divergence.ts). */

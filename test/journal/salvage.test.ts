@@ -1,0 +1,41 @@
+// What an accepted loss makes of a state that lies in two segments, as after a seal or a merge that was done again.
+
+import { expect, test } from "bun:test";
+import { createSlabPool } from "../../src/bytes/slab-pool.ts";
+import { flatFile } from "../../src/journal/memory-store.ts";
+import { openJournal } from "../../src/journal/open-journal.ts";
+import { salvage, type StateCopy } from "../../src/journal/salvage.ts";
+import { logIndex, offset, term } from "../../src/quantities.ts";
+import { VirtualWorld } from "../world/virtual-world.ts";
+import { entryOf } from "./entries.ts";
+import { SimulatedStore } from "./simulated-store.ts";
+import { readState } from "./states.ts";
+
+test("salvage() keeps a whole state whose copy in an older segment is damaged", async () => {
+  const [world, slabs, index] = [new VirtualWorld(1), createSlabPool(), logIndex(1)];
+  const store = new SimulatedStore({ random: () => 0.5 });
+  const [{ disk }, { files }] = [store, store.segments];
+  const openFlat = (name: string) => flatFile(disk, name);
+  const parts = { world, disk, files, openFlat, metadataLogId: "controller", logIds: [] };
+  const accept = (metadataCopy: StateCopy | null) =>
+    world.until(salvage({ ...parts, metadataCopy }));
+  const open = () => world.until(openJournal({ world, store, slabs, freeBytesMin: 0 }));
+  const part = () => ({ index, number: 0, last: true, bytes: Buffer.from("topics") });
+
+  const first = await open();
+  const replica = first.createReplica({ logId: "controller", incarnation: 1 });
+  const entries = [entryOf(slabs, { index, term: 1, baseOffset: 0 })];
+  const hardState = { term: term(1), vote: 1, commit: index };
+  await world.until(first.enqueue({ replica, entries, hardState, state: part() }));
+  await world.until(first.close());
+  await accept(null);
+  const older = files.open(files.list()[0])!;
+  older.part(older.head().states[0].span, index, 0)!.bytes[0] ^= 1;
+  const start = { index: logIndex(2), prevTerm: term(1), offset: offset(1) };
+  await accept({ index, start, parts: [part()] });
+
+  await accept(null);
+  const journal = await open();
+  const state = await world.until(readState(journal, journal.state(replica)));
+  expect(state).toEqual({ index, bytes: part().bytes });
+});
