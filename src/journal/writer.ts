@@ -397,8 +397,8 @@ export class Writer {
 
   #fail(fault: Fault): void {
     this.#fault = fault;
-    // A shortage ends here only while the journal opens or closes.
-    if (!this.#hasFailed && !isShortage(fault)) this.#parts.onFailed?.(fault);
+    // A shortage ends here only while the journal opens or closes. A close cuts off a roll that is under way.
+    if (!this.#hasFailed && !this.#closed && !isShortage(fault)) this.#parts.onFailed?.(fault);
     this.#hasFailed = true;
     for (const log of this.queue.byLog.keys()) this.#rejectQueued(log, fault);
     for (const note of this.#notes.splice(0)) note.reject(fault);

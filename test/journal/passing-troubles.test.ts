@@ -72,3 +72,17 @@ test("the copy of a state outlives a time in which no read succeeds", () =>
     read.mockRestore();
     expect((await stateCopies.read(replica))?.index).toBe(index);
   }));
+
+test("a close that cuts off the beginning of a file is no failure of the storage", () =>
+  run(async (parts) => {
+    const told: unknown[] = [];
+    const onFailed = (fault: unknown) => told.push(fault);
+    const journal = await openJournal({ ...parts, slabs, fileRowsMax: 1, onFailed });
+    const created = Promise.withResolvers<undefined>();
+    spyOn(parts.store.disk, "create").mockReturnValue(created.promise);
+    await logOf(journal, 100);
+    await journal.close();
+    created.reject(new Error("The Worker was ended"));
+    await sleep(parts.world, 1);
+    expect(told).toEqual([]);
+  }));
