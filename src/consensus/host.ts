@@ -110,7 +110,7 @@ export class Host implements ReplicaHost {
   readonly #incarnation: number;
   readonly #numbers = new Map<string, LocalReplicaId>();
   readonly #replicas = new Map<LocalReplicaId, HostedReplica>();
-  #changed = new Set<Scheduled>();
+  readonly #changed = new Set<Scheduled>();
   #scheduled = false;
   /** A snapshot of some state machine is being saved; one at a time. */
   #saving = false;
@@ -529,14 +529,11 @@ export class Host implements ReplicaHost {
   #turn(): void {
     this.#scheduled = false;
     this.#counters.turns += 1;
-    const changed = this.#changed;
-    this.#changed = new Set();
-    let served = 0;
-    for (const replica of changed) {
-      const more = served >= replicasPerTurn || replica.turn();
-      served += 1;
-      if (more) this.#onChanged(replica);
-    }
+    const changed = [...this.#changed];
+    this.#changed.clear();
+    // Those that must wait come before any that asks again.
+    for (const replica of changed.splice(replicasPerTurn)) this.#onChanged(replica);
+    for (const replica of changed) if (replica.turn()) this.#onChanged(replica);
     this.#saveDue();
   }
 

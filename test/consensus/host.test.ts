@@ -331,4 +331,19 @@ describe("turns", () => {
     }
     expect(turns).toBeLessThan(5);
   });
+
+  test("replicas for which a turn had no time come first in the next", async () => {
+    const w = world();
+    const host = hostOf(w, new ArrayJournal(w));
+    const served: number[] = [];
+    for (let i = 0; i < 300; i += 1) {
+      const onTurn = (): void => {
+        if (served.push(i) < 3_000) replica.wake();
+      };
+      const replica = host.create(`a/${i}`, Object.assign(new Recorder(), { onTurn }));
+      replica.wake();
+    }
+    await w.run(100);
+    expect(served.indexOf(299)).toBe(299);
+  });
 });
