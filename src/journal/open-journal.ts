@@ -479,7 +479,7 @@ class OpenJournal implements Journal {
     const { flushes, rows, bytes, rolls, failedFlushes } = this.#writer.counters;
     return {
       flushes,
-      flush_ms: this.#writer.counters.flushMs,
+      flush_ms: this.#writer.durations.sumMs,
       rows_written: rows,
       bytes_written: bytes,
       rolls,

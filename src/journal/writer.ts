@@ -93,7 +93,7 @@ export class Writer {
   #onNote: (() => void) | null = null;
   #waitsForRoom = true;
   #closed = false;
-  readonly counters = { flushes: 0, flushMs: 0, rows: 0, bytes: 0, rolls: 0, failedFlushes: 0 };
+  readonly counters = { flushes: 0, rows: 0, bytes: 0, rolls: 0, failedFlushes: 0 };
   readonly durations = new Durations();
 
   constructor(parts: WriterParts) {
@@ -191,10 +191,8 @@ export class Writer {
     try {
       while (this.#fault === null && this.#hasWrites()) await this.note([]);
       if (this.#fault === null) await this.sync();
-      const committed = liveOf(this.#committed);
       // Only a flush behind the synced one tells a start that nothing before is torn: else damage would pass for the end.
-      if (this.#fault === null && (committed.length > 0 || this.#isRelaxed))
-        await this.note([hardStateRow(committed.map((log) => [log, log.hardState]))]);
+      if (this.#fault === null) await this.sync();
     } catch (error) {
       // The next start finds what a crash would have left.
       if (!(error instanceof Fault)) throw error;
@@ -334,9 +332,7 @@ export class Writer {
 
   #count({ rows, notes, repeats }: Flush, grownBytes: number): void {
     this.counters.flushes++;
-    const ms = this.#parts.world.monotonic() - this.#flushStart!;
-    this.counters.flushMs += ms;
-    this.durations.add(ms);
+    this.durations.add(this.#parts.world.monotonic() - this.#flushStart!);
     this.counters.rows += rows.length;
     this.counters.bytes += grownBytes;
     if (rows.length === notes.length) return;
@@ -416,7 +412,7 @@ export class Writer {
     } finally {
       this.#running = false;
     }
-    if (this.#fault === null && this.#hasWork()) this.#schedule();
+    if (this.#hasWork()) this.#schedule();
   }
 }
 
