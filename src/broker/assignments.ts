@@ -13,7 +13,7 @@ import { regionOf } from "../cluster/regions.ts";
 import { isCopy } from "../cluster/topic-owner.ts";
 import { replicasOf } from "../cluster/topic-state.ts";
 import type { ReplicaIdentity } from "../consensus/identity.ts";
-import type { InitialMembers } from "../consensus/replica.ts";
+import type { InitialMembers, Provenance } from "../consensus/replica.ts";
 
 type Metadata = Pick<Controller, "state" | "isDeleted">;
 
@@ -96,14 +96,10 @@ export class Assignments {
   }
 
   /** Of the log's topic (topic-owner.ts). */
-  isCopy(logId: string): boolean {
+  provenanceOf(logId: string): Provenance | undefined {
     const topic = this.#metadata.state.topicById(placeOf(logId)?.topicId ?? "");
-    return topic !== null && isCopy(topic);
-  }
-
-  /** 0 unless the log's topic was restored (topic-owner.ts). */
-  termBaseOf(logId: string): number {
-    return this.#metadata.state.topicById(placeOf(logId)?.topicId ?? "")?.owner?.termBase ?? 0;
+    if (!topic?.owner) return undefined;
+    return { isCopy: isCopy(topic), termBase: topic.owner.termBase ?? 0 };
   }
 
   /** For a person: "orders-0"; the log's id where the topic is not there (any more). */

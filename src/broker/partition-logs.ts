@@ -397,8 +397,7 @@ export class PartitionLogs {
     const partition = await partitions.open(logId, {
       initialMembers,
       records,
-      isCopy: assignments.isCopy(logId),
-      termBase: assignments.termBaseOf(logId),
+      provenance: assignments.provenanceOf(logId),
       place: { topic: assignments.topicOf(logId), partition: placeOf(logId)?.partition ?? 0 },
     });
     // A deletion may have come meanwhile: it waits for this and drops the replica.

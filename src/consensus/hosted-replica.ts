@@ -421,7 +421,7 @@ export class HostedReplica implements Replica, LivenessListener {
       changed: () => this.#context.changed(this),
       mayStart: () => this.#takesPart,
       mayLead: () => this.#damage === null || this.#elections.standIn.isDue,
-      termBase: this.#machine.termBase ?? 0,
+      termBase: this.#machine.provenance?.termBase ?? 0,
       progress: () => this.progress(),
       onStarted: (node) => this.#elections.onStarted(node),
       onReady: (node, reads) => {

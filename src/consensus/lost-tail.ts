@@ -36,8 +36,9 @@ const isEndUnsure = ({ logId, lossesAtEnd }: ReplicaState): boolean =>
 export async function restoreTail(
   context: ReplicaContext,
   state: ReplicaState,
-  { isCopy = false }: StateMachine,
+  { provenance }: StateMachine,
 ): Promise<void> {
+  const isCopy = provenance?.isCopy === true;
   const { journal, nodeId, levels } = context;
   // What learners give ends the doubt in the journal, but they may have been behind.
   const [wasUnsure, offsetCount] = [isEndUnsure(state), offsetsBehindLoss(state)];

@@ -120,12 +120,17 @@ export interface StateSink {
   end(): void;
 }
 
+/** Of a log that a mirror or a restore fills, or has filled. */
+export interface Provenance {
+  /** Its records are copied from elsewhere, with their offsets. Lost ones come again: a jump would leave them out (lost-tail.ts). */
+  readonly isCopy: boolean;
+  /** It is led in terms above this one (Raft's Config.termBase). */
+  readonly termBase: number;
+}
+
 /** The state machine on top of one replica. All calls come from the host, one at a time, never re-entrantly. */
 export interface StateMachine {
-  /** Its records are copied from elsewhere, with their offsets. Lost ones come again: a jump would leave them out (lost-tail.ts). */
-  readonly isCopy?: boolean;
-  /** Its log is led in terms above this one (Raft's Config.termBase). */
-  readonly termBase?: number;
+  readonly provenance?: Provenance | undefined;
   /** Replaces the whole state by a saved one: before any apply, and whenever a leader's snapshot was installed. */
   restore(index: LogIndex): StateSink;
   /** Applies committed entries of every kind, in order. The slices are borrowed for the call. */

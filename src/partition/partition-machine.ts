@@ -3,7 +3,7 @@
 //
 // Left to others: what the broker calls (partition.ts), what entries mean (partition-state.ts).
 
-import type { Replica, Role, StateMachine, StateSink } from "../consensus/replica.ts";
+import type { Provenance, Replica, Role, StateMachine, StateSink } from "../consensus/replica.ts";
 import { partsOf, whole } from "../consensus/state-parts.ts";
 import type { Refusal } from "../errors.ts";
 import { entryKinds, type LogEntry } from "../journal/journal.ts";
@@ -18,8 +18,7 @@ export class PartitionMachine implements StateMachine {
   readonly state: PartitionState;
   readonly outcomesAt = (offset: number) => this.state.outcomesAt(offset);
   readonly records: RecordMachine | null;
-  readonly isCopy: boolean;
-  readonly termBase: number;
+  readonly provenance: Provenance | undefined;
   readonly #wakes = new Set<() => void>();
   #partition: Partition | null = null;
   #appender: Appender | null = null;
@@ -30,8 +29,7 @@ export class PartitionMachine implements StateMachine {
 
   constructor(options: PartitionOptions) {
     this.records = options.records ?? null;
-    this.isCopy = options.isCopy ?? false;
-    this.termBase = options.termBase ?? 0;
+    this.provenance = options.provenance;
     this.state = new PartitionState((outcome) => tellOutcome(options, outcome));
   }
 

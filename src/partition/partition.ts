@@ -9,7 +9,7 @@
 // Left to others: topics, limits, waiting (broker), Raft (consensus).
 
 import type { SlabPool } from "../bytes/slab.ts";
-import type { InitialMembers, Replica, ReplicaHost } from "../consensus/replica.ts";
+import type { InitialMembers, Provenance, Replica, ReplicaHost } from "../consensus/replica.ts";
 import { refusalOf, refuse, type Done, type Refusal } from "../errors.ts";
 import type { Journal, LogStart, Settled } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
@@ -72,10 +72,7 @@ export interface PartitionOptions {
   readonly lagMsMax?: number;
   /** What its records mean, where the node itself wants to know; left out: nothing but records. */
   readonly records?: RecordMachine;
-  /** See StateMachine. */
-  readonly isCopy?: boolean;
-  /** See StateMachine. */
-  readonly termBase?: number;
+  readonly provenance?: Provenance | undefined;
   /** Unpacks what takes long; left out: all is unpacked here. */
   readonly large?: LargeBatches;
   readonly tier?: TierAccess;

@@ -33,10 +33,7 @@ export interface PartitionsOptions {
   readonly onAbortedAtLoss?: OnAbortedAtLoss;
 }
 
-export interface OpenOptions extends Pick<
-  PartitionOptions,
-  "records" | "isCopy" | "termBase" | "place"
-> {
+export interface OpenOptions extends Pick<PartitionOptions, "records" | "provenance" | "place"> {
   readonly initialMembers: InitialMembers;
 }
 
