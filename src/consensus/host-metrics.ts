@@ -3,19 +3,8 @@
 import type { HostedReplica } from "./hosted-replica.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 
-export interface HostCounters {
-  turns: number;
-  snapshotsSaved: number;
-  snapshotsFailed: number;
-  /** Packets that could not be read. */
-  packetsRefused: number;
-  /** Messages for replicas that are not here. */
-  unknownReplicas: number;
-}
-
 export function hostMetrics(
   { counters, sender, catchUp, relays, received, quota }: ReplicaContext,
-  { turns, snapshotsSaved, snapshotsFailed, packetsRefused, unknownReplicas }: HostCounters,
   replicas: Iterable<HostedReplica>,
 ): Readonly<Record<string, number>> {
   const roles = rolesOf(replicas);
@@ -24,14 +13,14 @@ export function hostMetrics(
     consensus_leaders: roles.leaders,
     consensus_cold: roles.cold,
     consensus_damaged: roles.damaged,
-    consensus_turns_total: turns,
+    consensus_turns_total: counters.turns,
     consensus_elections_won_total: counters.elections,
     consensus_leaderships_lost_total: counters.leadershipsLost,
     consensus_messages_sent_total: sender.counters.sent,
     consensus_messages_unsent_total: sender.counters.dropped,
     consensus_messages_ignored_total: counters.messagesIgnored,
-    consensus_packets_refused_total: packetsRefused,
-    consensus_unknown_replica_messages_total: unknownReplicas,
+    consensus_packets_refused_total: counters.packetsRefused,
+    consensus_unknown_replica_messages_total: counters.unknownReplicas,
     consensus_received_bytes: received.bytes,
     consensus_catch_up_reads: catchUp.reading,
     consensus_catch_up_waiting: catchUp.waiting,
@@ -39,8 +28,8 @@ export function hostMetrics(
     consensus_relays_declined_total: relays.counters.declined,
     consensus_state_sent_total: counters.snapshotsSent,
     consensus_state_installed_total: counters.snapshotsInstalled,
-    consensus_snapshots_saved_total: snapshotsSaved,
-    consensus_snapshots_failed_total: snapshotsFailed,
+    consensus_snapshots_saved_total: counters.snapshotsSaved,
+    consensus_snapshots_failed_total: counters.snapshotsFailed,
     consensus_admitted_bytes: quota.bytes,
   };
 }

@@ -128,13 +128,7 @@ export class Host implements ReplicaHost {
   /** Damaged rows that reads had met when it was looked last. */
   #damageMet = 0;
   #looks = false;
-  readonly #counters = {
-    turns: 0,
-    snapshotsSaved: 0,
-    snapshotsFailed: 0,
-    packetsRefused: 0,
-    unknownReplicas: 0,
-  };
+  readonly #counters = { ...nothingCounted };
 
   constructor(options: HostOptions) {
     const { world, journal, nodeId } = options;
@@ -170,7 +164,7 @@ export class Host implements ReplicaHost {
       nodeId,
       liveness: transport === undefined ? null : this.#watchNodes({ ...options, transport, clock }),
       received: { bytes: 0 },
-      counters: { ...nothingCounted },
+      counters: this.#counters,
       recollection: transport === undefined ? null : this.#recollect({ ...options, transport }),
       changed: (replica) => this.#onChanged(replica),
       damaged: (found) => this.#onDamaged(found),
@@ -361,7 +355,7 @@ export class Host implements ReplicaHost {
   /** Gauges and counters by name. Cost: O(open replicas). */
   metrics(): Readonly<Record<string, number>> {
     return {
-      ...hostMetrics(this.#context, this.#counters, this.#replicas.values()),
+      ...hostMetrics(this.#context, this.#replicas.values()),
       consensus_ticking: this.#ticking.size,
       consensus_clock_ahead_ms: this.clock.aheadMs,
       consensus_clock_fault: this.clock.fault === null ? 0 : 1,

@@ -45,7 +45,7 @@ export interface ReplicaContext {
   readonly liveness: NodeLiveness<LivenessListener> | null;
   /** Batches that leaders on other nodes sent: handed to the journal and not durable yet. */
   readonly received: { bytes: number };
-  readonly counters: ReplicaCounters;
+  readonly counters: typeof nothingCounted;
   readonly onCore: (logId: string, incarnation: number, core: RawNode<Payload>) => void;
   /** What was found at the start, and may be less than there was; null: this node is alone. */
   readonly recollection: Recollection | null;
@@ -56,19 +56,17 @@ export interface ReplicaContext {
   readonly ticking: (replica: Scheduled) => void;
 }
 
-export interface ReplicaCounters {
-  elections: number;
-  leadershipsLost: number;
-  messagesIgnored: number;
-  snapshotsSent: number;
-  snapshotsUnderWay: number;
-  snapshotsInstalled: number;
-}
-
-export const nothingCounted: ReplicaCounters = {
+export const nothingCounted = {
+  turns: 0,
+  /** Packets that could not be read. */
+  packetsRefused: 0,
+  /** Messages for replicas that are not here. */
+  unknownReplicas: 0,
   elections: 0,
   leadershipsLost: 0,
   messagesIgnored: 0,
+  snapshotsSaved: 0,
+  snapshotsFailed: 0,
   snapshotsSent: 0,
   snapshotsUnderWay: 0,
   snapshotsInstalled: 0,
