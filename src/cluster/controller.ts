@@ -341,8 +341,6 @@ export class Controller implements StateMachine {
     for (const listener of this.#roleListeners) listener(this.replica.role);
   }
 
-  onFlushed(_index: LogIndex, _term: Term): void {}
-
   onLost(index: LogIndex, refusal: Refusal): void {
     for (const { meant: settle } of this.#proposer.lost(index))
       settle({ applied: doubted(refusal), index: 0 });

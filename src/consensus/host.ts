@@ -72,8 +72,6 @@ export interface HostOptions extends CopyRate {
   readonly nodeId: number;
   /** What the node's program can do; left out: this one. */
   readonly levels?: Levels;
-  /** Incarnation of replicas created here; a replica's identity is (node id, incarnation). Default 1. */
-  readonly incarnation?: number;
   /** How the other nodes are reached; left out: this node is alone. The owner opens it and passes its events on. */
   readonly transport?: PacketWay;
   /** Where batches that peers send are kept; wanted with a transport. */
@@ -107,7 +105,6 @@ export class Host implements ReplicaHost {
   readonly levels: Levels;
   readonly #context: ReplicaContext;
   readonly #journal: Journal;
-  readonly #incarnation: number;
   readonly #numbers = new Map<string, LocalReplicaId>();
   readonly #replicas = new Map<LocalReplicaId, HostedReplica>();
   readonly #changed = new Set<Scheduled>();
@@ -140,7 +137,6 @@ export class Host implements ReplicaHost {
     const transport = options.transport && inLevel(options.transport, levels);
     this.levels = levels;
     this.#journal = journal;
-    this.#incarnation = options.incarnation ?? 1;
     const catchUp = new CatchUp(new CopyThrottle(options));
     const times = entryTimesOf(journal.replicas());
     const peerIds = transport && (() => transport.links().map((link) => link.nodeId));
@@ -192,7 +188,7 @@ export class Host implements ReplicaHost {
     assert(!this.#numbers.has(logId), () => `Log ${logId} is there already`);
     const mayFound = this.#context.liveness === null || logId === controllerLogId;
     assert(mayFound || initialMembers !== undefined, () => `Log ${logId} needs its members`);
-    const incarnation = initialMembers?.incarnation ?? this.#incarnation;
+    const incarnation = initialMembers?.incarnation ?? 1;
     const number = this.#journal.createReplica({ logId, incarnation });
     this.#numbers.set(logId, number);
     return this.#opened(this.#host(this.#journal.state(number), machine, initialMembers));
@@ -352,7 +348,6 @@ export class Host implements ReplicaHost {
     return this.#closing;
   }
 
-  /** Gauges and counters by name. Cost: O(open replicas). */
   metrics(): Readonly<Record<string, number>> {
     return {
       ...hostMetrics(this.#context, this.#replicas.values()),

@@ -430,7 +430,7 @@ export class HostedReplica implements Replica, LivenessListener {
         if (reads.length > 0) this.#passBarriers();
       },
       onApplied: () => this.#onApplied(),
-      onFlushed: (index, at) => this.#machine.onFlushed(index, at),
+      onFlushed: (index) => this.#machine.onFlushed?.(index),
       onFailed: (fault) => {
         this.#lose(fault);
         this.#waiters.failed(fault);

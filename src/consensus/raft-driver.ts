@@ -23,7 +23,7 @@ import { entryKinds, type Journal, type ReplicaWrite } from "../journal/journal.
 import { batchBytesOf } from "../journal/own-batches.ts";
 import { limits } from "../limits.ts";
 import { logIndex, termsToSkipMax } from "../quantities.ts";
-import type { LocalReplicaId, LogIndex, Term } from "../quantities.ts";
+import type { LocalReplicaId, LogIndex } from "../quantities.ts";
 import { Acknowledgements } from "./acknowledgements.ts";
 import { AwaitedReads } from "./awaited-reads.ts";
 import { CatchUpReads } from "./catch-up.ts";
@@ -68,7 +68,7 @@ export interface DriverParts {
   readonly onReady: (node: RawNode<Payload>, reads: readonly ReadState[]) => void;
   /** Committed entries, or a leader's snapshot, are in the log and in the state, if that follows. */
   readonly onApplied: () => void;
-  readonly onFlushed: (index: LogIndex, term: Term) => void;
+  readonly onFlushed: (index: LogIndex) => void;
   /** A write failed, or the read for a start: what is not committed is lost, or may be. */
   readonly onFailed: (fault: Fault) => void;
   /** Nothing is in the way of a start that was put off. */
@@ -403,7 +403,7 @@ export class RaftDriver {
     });
     if (this.node !== node) return;
     const last = write.entries?.at(-1);
-    if (last !== undefined) onFlushed(last.index, last.term);
+    if (last !== undefined) onFlushed(last.index);
     changed();
   }
 

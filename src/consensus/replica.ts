@@ -157,7 +157,7 @@ export interface StateMachine {
   onReady(term: Term): void;
   /** Entries up to index are durable here (acks=1), and the replica has room for the next proposal: called after
    *  each flush of this replica. */
-  onFlushed(index: LogIndex, term: Term): void;
+  onFlushed?(index: LogIndex): void;
   /** The tail at and above index was lost (deposed leader, failed commit): answers of those proposals are unknown. */
   onLost(index: LogIndex, refusal: Refusal): void;
   /** Who has proposals makes them now: asked in each of the replica's turns, before the turn's writes are collected, so
@@ -307,7 +307,7 @@ export interface ReplicaHost extends TripTimes {
   /** remove(), and an empty replica in its place that waits to be told who the voters are. A crash leaves one of the
    *  two. Rejects as the journal does. */
   replace(logId: string, machine: StateMachine, incarnation: number): Promise<Replica>;
-  /** Gauges and counters by name. Cost: O(1). */
+  /** Gauges and counters by name. Cost: O(open replicas). */
   metrics(): Readonly<Record<string, number>>;
   /** What the transport tells: packets of the lanes control, append and bulk, and the state of the links. */
   onPacket(packet: InPacket): void;

@@ -59,7 +59,6 @@ class Commits implements StateMachine {
   }
   onRole(): void {}
   onReady(): void {}
-  onFlushed(): void {}
   onLost(): void {}
   apply(entries: readonly LogEntry[]): void {
     for (const { index } of entries) {

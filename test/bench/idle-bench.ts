@@ -52,7 +52,6 @@ const idleMachine: StateMachine = {
   snapshot: () => [],
   onRole: () => {},
   onReady: () => void (elections += 1),
-  onFlushed: () => {},
   onLost: () => {},
 };
 

@@ -59,8 +59,6 @@ export class Words implements StateMachine {
 
   onReady(_term: Term): void {}
 
-  onFlushed(_index: LogIndex, _term: Term): void {}
-
   onLost(index: LogIndex, refusal: Refusal): void {
     this.lost.push({ index, refusal });
   }

@@ -399,7 +399,6 @@ class Machine implements StateMachine {
   readonly snapshot = () => partsOf(new Uint8Array(9));
   readonly onRole = () => undefined;
   readonly onReady = () => undefined;
-  readonly onFlushed = () => undefined;
   readonly onLost = () => undefined;
 }
 

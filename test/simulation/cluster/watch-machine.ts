@@ -70,7 +70,7 @@ export function watchMachine(
     },
     onRole: (role) => machine.onRole(role),
     onReady: (term) => machine.onReady(term),
-    onFlushed: (index, term) => machine.onFlushed(index, term),
+    onFlushed: (index) => machine.onFlushed?.(index),
     onLost(index, refusal) {
       if (index <= applied) {
         throw new Violation("lost entries", `${who} gives up ${index}, which it has applied`);
