@@ -9,7 +9,7 @@
 // follow them in the same order. Left to others: when to flush (writer.ts), what follows from a row (log-table.ts).
 
 import { privateSlice } from "../bytes/slab-pool.ts";
-import type { HardState, LogEntry, LogStart, StatePart, WriteCompletion } from "./journal.ts";
+import type { HardState, LogEntry, LogStart, StatePart } from "./journal.ts";
 import { offset } from "../quantities.ts";
 import {
   controlRow,
@@ -124,9 +124,8 @@ export class Flush {
     this.rows.push(hardStateRow([...this.#hardStates]));
   }
 
-  /** The rows are durable at these places: the logs follow. Returns what each write's caller hears. Holds of entries
-   *  pass to the tail rings. */
-  apply(table: LogTable, places: readonly RowPlace[]): WriteCompletion[] {
+  /** The rows are durable at these places: the logs follow. Holds of entries pass to the tail rings. */
+  apply(table: LogTable, places: readonly RowPlace[]): void {
     let next = 0;
     const follow = (end: number) => {
       for (; next < end; next++) {
@@ -134,12 +133,11 @@ export class Flush {
         table.follow(log, row, places[next]);
       }
     };
-    const completions = this.writes.map((write, i) => {
+    this.writes.forEach((write, i) => {
       follow(this.#ends[i]);
-      return complete(write);
+      complete(write);
     });
     follow(this.rows.length);
-    return completions;
   }
 }
 
@@ -149,15 +147,13 @@ function vouchedBy(writes: readonly QueuedWrite[], log: ReplicaLog): number {
   return Math.max(log.hardState.commit, ...writes.map(({ hardState }) => hardState?.commit ?? 0));
 }
 
-function complete({ log, entries, hardState }: QueuedWrite): WriteCompletion {
+function complete({ log, entries, hardState }: QueuedWrite): void {
   for (const entry of entries) log.tail.push(entry);
   if (hardState !== null) {
     log.hardState = hardState;
     log.commitMoved = true;
     log.packed = null;
   }
-  const { lastIndex, lastTerm } = log;
-  return { term: log.hardState.term, lastIndex, lastTerm };
 }
 
 export function hardStateRow(states: readonly (readonly [ReplicaLog, HardState])[]): LogRow {

@@ -181,13 +181,6 @@ export interface ReplicaWrite {
   readonly state?: StatePart;
 }
 
-/** A completion carries (term, last index, last term) of the write, so that a stale one is told from a fresh one. */
-export interface WriteCompletion {
-  readonly term: Term;
-  readonly lastIndex: LogIndex;
-  readonly lastTerm: Term;
-}
-
 /** Where to begin reading: at a Raft index, or at the entry that holds a Kafka offset. */
 export type ReadFrom = { readonly index: LogIndex } | { readonly offset: Offset };
 
@@ -361,7 +354,7 @@ export interface Journal {
   /** Queues the write; settles when it is durable. Slices are retained until then (and then by the cache).
    *  Throws Fault synchronously: overloaded (queue full, or the state must begin anew), storage_full, storage_failed. Rejects with a Fault whose
    *  sideEffects is "unknown" when its transaction failed. */
-  enqueue(write: ReplicaWrite): Promise<WriteCompletion>;
+  enqueue(write: ReplicaWrite): Promise<void>;
   /** Writes down that the replica lacks what it once had, as others know: it is damaged, now and after every start.
    *  Settles when that is durable. */
   noteLoss(replica: LocalReplicaId, detail: string): Promise<void>;

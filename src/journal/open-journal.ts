@@ -21,7 +21,6 @@ import type {
   ReplicaState,
   ReplicaWrite,
   StatePart,
-  WriteCompletion,
 } from "./journal.ts";
 import {
   localReplicaId,
@@ -286,22 +285,17 @@ class OpenJournal implements Journal {
     return number;
   }
 
-  enqueue(write: ReplicaWrite): Promise<WriteCompletion> {
+  enqueue(write: ReplicaWrite): Promise<void> {
     const log = this.#log(write.replica);
     this.#admit(log, write);
     return new Promise((resolve, reject) => {
       const queued = queuedWrite(log, write, { resolve, reject });
-      if (queued.bytes > 0 || this.#writer.busyWith(log)) this.#writer.push(queued);
-      else resolve(this.#commitOnly(log, write));
+      if (queued.bytes > 0 || this.#writer.busyWith(log)) return this.#writer.push(queued);
+      // A commit index alone: no row, no flush.
+      log.hardState = write.hardState ?? log.hardState;
+      this.#writer.committed(log);
+      resolve();
     });
-  }
-
-  /** A commit index alone: no row, no flush. */
-  #commitOnly(log: ReplicaLog, { hardState }: ReplicaWrite): WriteCompletion {
-    if (hardState !== undefined) log.hardState = hardState;
-    this.#writer.committed(log);
-    const { lastIndex, lastTerm } = log;
-    return { term: log.hardState.term, lastIndex, lastTerm };
   }
 
   /** Refuses before anything is queued. */

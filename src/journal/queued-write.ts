@@ -12,7 +12,6 @@ import type {
   LogStart,
   ReplicaWrite,
   StatePart,
-  WriteCompletion,
 } from "./journal.ts";
 import type { ReplicaLog } from "./replica-log.ts";
 
@@ -33,7 +32,7 @@ export interface QueuedWrite {
   /** What it takes of the queue; 0: nothing but a commit index, or nothing at all, and no row comes of it. */
   readonly bytes: number;
   /** Called once, after the state follows. */
-  readonly settle: Omit<PromiseWithResolvers<WriteCompletion>, "promise">;
+  readonly settle: Omit<PromiseWithResolvers<void>, "promise">;
 }
 
 /** Bytes that a row occupies in the queue beside its batch and meta. */

@@ -344,7 +344,7 @@ export class Writer {
   #flushed(flush: Flush, places: readonly RowPlace[]): void {
     const { table, cache } = this.#parts;
     this.#underWay = new Set();
-    const completions = flush.apply(table, places);
+    flush.apply(table, places);
     for (const { log, drop, reset, part } of flush.writes) {
       if (log.commitMoved) this.#committed.add(log);
       this.#hasDeleted ||= drop || reset !== null;
@@ -354,7 +354,7 @@ export class Writer {
     const appends = flush.writes.filter(({ entries }) => entries.length > 0);
     const count = appends.reduce((sum, { entries }) => sum + entries.length, 0);
     cache.added([...new Set(appends.map(({ log }) => log))], count);
-    flush.writes.forEach((write, i) => write.settle.resolve(completions[i]));
+    for (const { settle } of flush.writes) settle.resolve();
     this.#parts.onWritten();
   }
 

@@ -18,7 +18,6 @@ import {
   type ReplicaState,
   type ReplicaWrite,
   type StatePart,
-  type WriteCompletion,
 } from "../../src/journal/journal.ts";
 import {
   logIndex,
@@ -48,7 +47,7 @@ interface Log {
 
 interface Queued {
   readonly write: ReplicaWrite;
-  readonly resolve: (completion: WriteCompletion) => void;
+  readonly resolve: () => void;
   readonly reject: (reason: unknown) => void;
 }
 
@@ -182,12 +181,12 @@ export class ArrayJournal implements Journal {
     return replica;
   }
 
-  enqueue(write: ReplicaWrite): Promise<WriteCompletion> {
+  enqueue(write: ReplicaWrite): Promise<void> {
     if (this.healthState === "failed") throw new Fault("storage_failed", "failed");
     const commitOnly = write.entries === undefined && write.state === undefined;
     if (commitOnly) {
       this.#log(write.replica).hardState = write.hardState!;
-      return Promise.resolve(this.#completion(write.replica));
+      return Promise.resolve();
     }
     this.counters.writes += 1;
     for (const entry of write.entries ?? []) entry.batch?.retain();
@@ -354,7 +353,7 @@ export class ArrayJournal implements Journal {
     if (write.hardState !== undefined) log.hardState = write.hardState;
     if (write.configuration !== undefined) log.configuration = write.configuration;
     if (write.state !== undefined) this.#take(log, write.state);
-    resolve(this.#completion(write.replica));
+    resolve();
   }
 
   #take(log: Log, part: StatePart): void {
@@ -364,11 +363,6 @@ export class ArrayJournal implements Journal {
     if (!part.last) return;
     log.state = log.unfinished;
     log.unfinished = [];
-  }
-
-  #completion(replica: LocalReplicaId): WriteCompletion {
-    const { hardState, lastIndex, lastTerm } = this.state(replica);
-    return { term: hardState.term, lastIndex, lastTerm };
   }
 
   #read(request: ReadRequest): ReadResult {

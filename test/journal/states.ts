@@ -1,11 +1,6 @@
 // States of folds for journal tests: written in small parts, read back as one piece.
 
-import type {
-  Journal,
-  ReplicaState,
-  ReplicaWrite,
-  WriteCompletion,
-} from "../../src/journal/journal.ts";
+import type { Journal, ReplicaState, ReplicaWrite } from "../../src/journal/journal.ts";
 import type { LogIndex } from "../../src/quantities.ts";
 
 export interface SavedState {
@@ -19,7 +14,7 @@ export function writeState(
   { index, bytes }: SavedState,
   write: Omit<ReplicaWrite, "state">,
   partBytes = 200,
-): Promise<WriteCompletion> {
+): Promise<void> {
   const { replica } = write;
   const count = Math.max(1, Math.ceil(bytes.length / partBytes));
   const partAt = (number: number) => ({

@@ -3,7 +3,7 @@
 // Promise: passes every call on unchanged; the note is made before the host hears of the completion. Left to others:
 // what the notes must satisfy (durable-log.ts).
 
-import type { Journal, ReplicaWrite, WriteCompletion } from "../../../src/journal/journal.ts";
+import type { Journal, ReplicaWrite } from "../../../src/journal/journal.ts";
 import { limits } from "../../../src/limits.ts";
 import type { DurableLog } from "./durable-log.ts";
 import { Violation } from "./violation.ts";
@@ -14,16 +14,15 @@ export function watchJournal(
   logOf: (write: ReplicaWrite) => DurableLog | null,
 ): void {
   const enqueue = journal.enqueue.bind(journal);
-  journal.enqueue = async (write: ReplicaWrite): Promise<WriteCompletion> => {
+  journal.enqueue = async (write: ReplicaWrite): Promise<void> => {
     const partBytes = write.state?.bytes.length ?? 0;
     if (partBytes > limits.statePartBytesMax)
       throw new Violation("bounded parts", `no peer would take a state's part of ${partBytes} B`);
     const log = logOf(write);
     const number = log?.begin(write) ?? 0;
     try {
-      const completion = await enqueue(write);
+      await enqueue(write);
       log?.done(number);
-      return completion;
     } catch (error) {
       log?.failed(number);
       throw error;
