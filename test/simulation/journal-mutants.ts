@@ -20,8 +20,8 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "under durability os damage after a clean stop passes for a torn end",
     file: "src/journal/writer.ts",
-    find: " || this.#isRelaxed",
-    replace: "",
+    find: "await this.sync();\n    } catch",
+    replace: "void 0;\n    } catch",
     test: "test/journal/damage-alone.test.ts",
   },
   {
