@@ -377,4 +377,4 @@ export class LiveFeed {
 const partitionsKey = ({ topicId, partitions }: TailSubject): string =>
   `${topicId} ${partitions?.join() ?? "all"}`;
 
-const stillHere = encodeUtf8(": still here\n");
+export const stillHere = encodeUtf8(": still here\n");

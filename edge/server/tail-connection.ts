@@ -11,7 +11,7 @@ import { refusalOf } from "../../src/errors.ts";
 import type { Member } from "../../src/sockets/crowd.ts";
 import { headerNames, tailTimes } from "../contract/names.ts";
 import { readCursor, type Position } from "../../src/records/cursor.ts";
-import type { LiveFeed, Subscriber } from "./live-feed.ts";
+import { stillHere, type LiveFeed, type Subscriber } from "./live-feed.ts";
 import type { RequestContext } from "./request-context.ts";
 import type { Services } from "./services.ts";
 import { TailReader, type Events, type TailEnd, type TailSubject } from "./tail-reader.ts";
@@ -130,15 +130,17 @@ export class TailConnection implements Subscriber, Member {
     this.#line.send(events);
   }
 
-  #charge(bytes: number): void {
+  #charge(bytes: number, waitedMs = 0): void {
     const { security, world } = this.#services;
     const debtMs = security.quotas.charge(this.#caller, "consumer_byte_rate", bytes);
     this.#isThrottled = debtMs > 0;
     if (debtMs === 0) return;
+    if (waitedMs > 0 && waitedMs % tailTimes.commentMs === 0 && this.#line.hasRoom())
+      this.#send({ bytes: stillHere, records: 0, id: this.#reader?.id ?? this.#id });
     // A long debt is looked at again each second: the quota may be raised.
     world.setTimer(Math.min(debtMs, 1_000), () => {
       if (this.#isOver) return;
-      if (debtMs > 1_000) this.#charge(0);
+      if (debtMs > 1_000) this.#charge(0, waitedMs + 1_000);
       else this.#isThrottled = false;
       this.flow();
     });

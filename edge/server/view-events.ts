@@ -32,12 +32,20 @@ export function viewEvents(call: RouteContext, follow: Follow): LiveBody {
       line.end();
     };
     const member = { address: call.context.request.address, drop };
-    const write = async (text: string): Promise<void> => {
+    const send = async (text: string): Promise<void> => {
       if (signal.aborted) return;
       drained = Promise.withResolvers();
-      const debtMs = call.charge("consumer_byte_rate", text.length);
       if (!line.write(encodeUtf8(text))) await drained.promise;
-      if (debtMs > 0) await pause(world, debtMs, signal);
+    };
+    const write = async (text: string): Promise<void> => {
+      let debtMs = call.charge("consumer_byte_rate", text.length);
+      await send(text);
+      // A long debt is looked at again each second: the quota may be raised.
+      for (let waitedMs = 1_000; debtMs > 0 && !signal.aborted; waitedMs += 1_000) {
+        await pause(world, Math.min(debtMs, 1_000), signal);
+        if (waitedMs % tailTimes.commentMs === 0) await send(":\n");
+        debtMs = Math.min(debtMs - 1_000, call.charge("consumer_byte_rate", 0));
+      }
     };
     const run = async (): Promise<void> => {
       await write(retryLine());
