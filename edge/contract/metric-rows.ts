@@ -73,7 +73,7 @@ export const metricRows: Readonly<Record<string, MetricRow>> = {
     "Time from the request's head to the answer's head, by route; long polls include their wait",
   ),
   rivulet_http_records_written_total: counter("Records acknowledged over HTTP"),
-  rivulet_http_records_read_total: counter("Records in answers of reads"),
+  rivulet_http_records_read_total: counter("Records in answers of reads, polls and leases"),
   rivulet_http_records_tailed_total: counter("Records sent as events, counted for each tail"),
   rivulet_http_records_encoded_total: counter(
     "Records encoded for tails; less than sent when tailers share",

@@ -170,6 +170,7 @@ class GroupPolling {
 
   #take({ records, bytes, held, skipped, lag }: GroupPage): void {
     this.#records.push(...records);
+    this.#call.services.metrics.recordsRead += records.length;
     this.#bytes += bytes;
     this.#lag = lag;
     this.#member.place(held);

@@ -3,7 +3,7 @@
 // Promise: what a caller has lost the right to while it waited is handed back unseen. Left to others: who holds which record
 // until when (src/broker/shares.ts).
 
-import type { LeasedRecord, Settlement } from "../../src/broker/shares.ts";
+import { bytesOfLeased, type LeasedRecord, type Settlement } from "../../src/broker/shares.ts";
 import { encodeUtf8All, type Utf8Text } from "../../src/bytes/unicode.ts";
 import { doubted, refusalOf, refuse, type Refusal } from "../../src/errors.ts";
 import { mediaTypes } from "../contract/names.ts";
@@ -125,10 +125,15 @@ async function handleLease(call: RouteContext): Promise<HttpAnswer> {
     context.turn === null && texts.every((text) => typeof text === "string")
       ? texts.join("")
       : encodeUtf8All(texts);
-  call.charge("consumer_byte_rate", answer.length);
+  const sent = taken.slice(0, count);
+  call.charge(
+    "consumer_byte_rate",
+    typeof shown.as === "string" ? answer.length : bytesOfLeased(sent),
+  );
+  services.metrics.recordsRead += count;
   return {
     ...respond(context, { status: 200, type: mediaTypes.json, isText: true }, answer),
-    withheld: handingBack(services.broker, call.group, taken.slice(0, count)),
+    withheld: handingBack(services.broker, call.group, sent),
   };
 }
 

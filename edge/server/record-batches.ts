@@ -26,6 +26,7 @@ import {
   clearProducer,
   eachBatch,
   nextOffsetAt,
+  recordCountAt,
   stampBatch,
   type BatchHeader,
 } from "../../src/records/batch-layout.ts";
@@ -287,6 +288,9 @@ function tellRead(
   const head = { status: 200, type: mediaTypes.batches };
   // A copy: the log's own memory is shared, and released before the caller has read.
   const body = joinBytes(visibleBatches({ batches, aborted }));
-  for (let at = 0; at < body.length; at += batchBytesAt(body, at)) clearProducer(body, at);
+  for (let at = 0; at < body.length; at += batchBytesAt(body, at)) {
+    clearProducer(body, at);
+    call.services.metrics.recordsRead += recordCountAt(body, at);
+  }
   return respond(call.context, head, body);
 }

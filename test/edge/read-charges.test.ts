@@ -1,6 +1,7 @@
 // A batch may be fetched many times until all of it is sent. Its reader pays for it about once.
 
 import { afterAll, beforeEach, expect, spyOn, test } from "bun:test";
+import { mediaTypes } from "../../edge/contract/names.ts";
 import { Quotas } from "../../src/security/quotas.ts";
 import { EventReader } from "./events.ts";
 import { openDoor } from "./harness.ts";
@@ -57,6 +58,25 @@ test("a poll with fields pays for the records that it brings", async () => {
   const poll = { topics: ["t"], fields: "b", maxRecords: 10, waitMs: 20_000 };
   await node.ask("POST /v1/groups/g/poll", poll);
   expectPaidFor(10);
+});
+
+test("a lease with fields pays for the records that it brings", async () => {
+  await node.ask("POST /v1/groups/q/lease", { topics: ["t"], fields: "b" });
+  expectPaidFor(10);
+});
+
+test("polls, leases and reads of batches count among the records read", async () => {
+  const count = async () =>
+    Number(
+      /^rivulet_http_records_read_total (\d+)/m.exec((await node.ask("GET /metrics")).text)![1],
+    );
+  const before = await count();
+  await node.ask("POST /v1/groups/h/poll", { topics: ["t"], maxRecords: 1, waitMs: 20_000 });
+  await node.ask("POST /v1/groups/r/lease", { topics: ["t"], maxRecords: 2 });
+  await node.send("GET /v1/topics/t/partitions/0/records", {
+    headers: { accept: mediaTypes.batches },
+  });
+  expect((await count()) - before).toBe(3 + length);
 });
 
 test.each(["key=none", "maxRecords=1000"])(

@@ -45,6 +45,7 @@ export async function readRecordPage(http: RouteContext, wanted: PageWanted): Pr
   for (let rest = { ...wanted, maxRecords: pageRecordsMax }; ;) {
     const part = await readPart(http, rest);
     records.push(...part.records);
+    http.services.metrics.recordsRead += part.records.length;
     const { held, refused } = part;
     const [maxBytes, maxRecords] = [rest.maxBytes - part.bytes, pageRecordsMax - records.length];
     const isFull = part.full || maxBytes <= 0 || maxRecords === 0;
