@@ -11,7 +11,7 @@ import type { Gzip, ZstdCompress } from "node:zlib";
 import { freeBytes } from "../../src/bytes/free.ts";
 import { joinInSteps } from "../../src/bytes/join.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
-import { zstdFrames } from "../../src/records/zstd-frames.ts";
+import { framesMax, zstdFrames } from "../../src/records/zstd-frames.ts";
 import { clipped } from "./validate.ts";
 
 export type Encoding = "gzip" | "zstd";
@@ -60,7 +60,7 @@ export async function decode(
 ): Promise<Uint8Array | "more" | Refusal> {
   // The runtimes pass over a frame of zstd that is cut off: frames are measured first, then each is decoded alone.
   const ends = encoding === "zstd" ? zstdFrames(bytes) : [bytes.length];
-  if (ends === null) return undecodable(encoding);
+  if (ends === null) return undecodable(encoding, ` in at most ${framesMax} frames`);
   const pieces: Uint8Array[] = [];
   let [start, length] = [0, 0];
   for (const end of ends) {
@@ -113,8 +113,11 @@ function plain({ buffer, byteOffset, byteLength }: Uint8Array): Uint8Array {
   return new Uint8Array(buffer, byteOffset, byteLength);
 }
 
-function undecodable(encoding: BodyEncoding): Refusal {
-  return refuse("invalid_request", `The body is not whole ${encoding} data; nothing was applied`);
+function undecodable(encoding: BodyEncoding, limit = ""): Refusal {
+  return refuse(
+    "invalid_request",
+    `The body is not whole ${encoding} data${limit}; nothing was applied`,
+  );
 }
 
 /** The coding that the caller likes best of those we have; null: none, send it as it is. */

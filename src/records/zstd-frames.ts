@@ -14,7 +14,7 @@ const skippableMagic = 0x502a4d18;
 const skippableMask = 0xf0ffffff | 0;
 
 /** Kafka's producers write one frame. More than a few are refused, since each costs a call to the decoder. */
-const framesMax = 16;
+export const framesMax = 16;
 
 /** Bun decodes a frame that names up to so much in one pass, into just that room. All others it decodes as a stream. */
 const believedBytesMax = 16 * 1024 * 1024;

@@ -117,3 +117,9 @@ describe("an answer", () => {
     await tail.body?.cancel();
   });
 });
+
+test("a body of too many zstd frames hears of the limit", async () => {
+  const frames = Buffer.concat(Array.from(body, (byte) => zstdCompressSync(Buffer.of(byte))));
+  const { json } = await node.ask(write, frames, { "content-encoding": "zstd" });
+  expect(json.detail).toContain("at most 16 frames");
+});
