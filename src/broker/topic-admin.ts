@@ -220,7 +220,10 @@ export class TopicAdmin {
       this.#parts.controller.state.tooManyPartitions(name, total - first) ??
       this.#checkPlaces(topic.state, total - first, replicas);
     if (unfit !== null) return unfit;
-    if (validateOnly) return { ...this.#parts.topics.describe(topic), partitions: total };
+    if (validateOnly) {
+      const mirrored = refuseMirrored(topic.state, "add partitions to");
+      return mirrored ?? { ...this.#parts.topics.describe(topic), partitions: total };
+    }
     const { topicId, configs } = topic.state;
     const assignments =
       replicas?.map(assignmentOn) ??

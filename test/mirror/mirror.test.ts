@@ -149,6 +149,7 @@ test("configs and partitions follow the owner, deletions do not", async () => {
   const { world, a, b } = await mirrored();
   for (const site of [b, a]) {
     const outcomes = [
+      await world.until(site.broker.topics.addPartitions("t", 3, { validateOnly: true })),
       await world.until(site.broker.topics.addPartitions("t", 3)),
       await world.until(site.broker.topics.alterConfigs("t", { "retention.ms": "-1" })),
     ];
