@@ -5,6 +5,7 @@
 import { bytesOfLeased, type Leased, type LeaseRequest } from "../../src/broker/shares.ts";
 import type { Refusal } from "../../src/errors.ts";
 import type { Read } from "./large-reads.ts";
+import { handBack } from "./leased-records.ts";
 import { left } from "./page.ts";
 import { endTurn } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -52,13 +53,9 @@ async function keepInTurn(
     context.request.signal,
   );
   if (context.turn !== null) return await call.step().then(() => leased);
-  const shares = await services.broker.shares();
-  const settlements = leased.records.map(({ lease }) => ({ lease, type: "return" }) as const);
+  const handedBack = handBack(services.broker, request.groupId, leased.records);
   // No await: this function would keep the records alive.
-  return leaseAfterWait(call, request, {
-    bytes,
-    handedBack: shares.settle({ groupId: request.groupId, settlements }),
-  });
+  return leaseAfterWait(call, request, { bytes, handedBack });
 }
 
 async function leaseAfterWait(

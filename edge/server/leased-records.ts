@@ -51,22 +51,21 @@ export async function decodeLeased(
   return done;
 }
 
-/** They come again at once, and this was no delivery. */
-export async function handBack(
-  broker: Decoding["services"]["broker"],
-  groupId: string,
-  records: readonly LeasedRecord[],
-): Promise<void> {
-  const settlements = records.map(({ lease }): Settlement => ({ lease, type: "return" }));
-  if (settlements.length > 0) await (await broker.shares()).settle({ groupId, settlements });
-}
+type Leases = [Decoding["services"]["broker"], groupId: string, readonly LeasedRecord[]];
 
-/** For an answer that may be broken off; keeps none of the records' bytes. They do not come again at once: their next answer would
- *  push out another one, and behind a slow link none would ever arrive. */
-export function handingBack(...[broker, groupId, records]: Parameters<typeof handBack>) {
-  const how = { type: "return", waitsOutLease: true } as const;
-  const settlements = records.map(({ lease }) => ({ lease, ...how }));
-  return (): void => void broker.shares().then((shares) => shares.settle({ groupId, settlements }));
+/** They come again at once, and this was no delivery. */
+export const handBack = (...leases: Leases): Promise<void> => returning(leases, {})();
+
+/** For an answer that may be broken off. They do not come again at once: their next answer would push out another one, and behind
+ *  a slow link none would ever arrive. */
+export const handingBack = (...leases: Leases) => returning(leases, { waitsOutLease: true });
+
+/** Keeps none of the records' bytes. */
+function returning([broker, groupId, records]: Leases, how: { readonly waitsOutLease?: true }) {
+  const settlements = records.map(({ lease }): Settlement => ({ lease, type: "return", ...how }));
+  return async (): Promise<void> => {
+    if (settlements.length > 0) await (await broker.shares()).settle({ groupId, settlements });
+  };
 }
 
 /** With its topic, lease and deliveryCount, in pieces for encodeUtf8All(): a large value never becomes a string. */
