@@ -94,14 +94,8 @@ class Feed {
     const at = this.#services.world.now();
     const all = eventOf(at, true, [...now.values()]);
     const isAnyGone = [...before.keys()].some((topic) => !now.has(topic));
-    const changed = [...now].filter(([topic, text]) => before.get(topic) !== text);
-    const news = isAnyGone
-      ? all
-      : eventOf(
-          at,
-          false,
-          changed.map(([, text]) => text),
-        );
+    const changed = [...now].flatMap(([topic, text]) => (before.get(topic) === text ? [] : text));
+    const news = isAnyGone ? all : eventOf(at, false, changed);
     for (const follower of this.#followers) follower.take({ all, news });
   }
 }

@@ -8,10 +8,10 @@ import type { TopicEnds, TopicWritten, Written } from "../../src/broker/stats.ts
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { mediaTypes } from "../contract/names.ts";
 import { eventSourceFields } from "./event-source.ts";
-import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Fields, type Route } from "./route.ts";
 import { unknownTopic } from "./positions.ts";
+import { respondWithEvents } from "./tail.ts";
 import { listFields } from "./topics.ts";
 import { whileAllowed } from "./while-allowed.ts";
 
@@ -104,9 +104,6 @@ async function followStats(call: RouteContext<typeof liveFields>): Promise<HttpA
   const { topic = null } = call.query;
   const refusal = await refusalOfTopics(call, topic ?? [], liveTopicsMax);
   if (refusal !== null) return call.refuse(refusal);
-  call.setHeader("cache-control", "no-cache, no-transform");
-  // Proxies that hold back what is small would hold back the seconds.
-  call.setHeader("x-accel-buffering", "no");
   const { services, context } = call;
   const names = (): readonly string[] => {
     if (topic !== null) return topic;
@@ -123,7 +120,7 @@ async function followStats(call: RouteContext<typeof liveFields>): Promise<HttpA
       services.liveStats.connect(services, subject, { address: context.request.address, line }),
     () => call.forbiddenTopics("describe", topic ?? []),
   );
-  return respond(context, { status: 200, type: mediaTypes.events }, body);
+  return respondWithEvents(call, body);
 }
 
 async function refusalOfTopics(
@@ -166,17 +163,14 @@ export function topicsNow(topics: readonly TopicEnds[]): readonly TopicNow[] {
 }
 
 function withHistory(now: TopicNow, history: TopicWritten | undefined, isOnly: boolean): unknown {
-  const { partitions, ...topic } = now;
   const written = history === undefined ? { records: [], bytes: [] } : writtenJson(history.written);
   const own = history?.partitions ?? null;
-  if (partitions === undefined) return { ...topic, written };
-  if (!isOnly || own === null || own.length > partitionHistoriesMax)
-    return { ...topic, written, partitions };
+  if (!isOnly || own === null || own.length > partitionHistoriesMax) return { ...now, written };
   // Partitions may have come between the two looks.
-  const each = partitions.map((one, i) =>
+  const each = now.partitions?.map((one, i) =>
     i in own ? { ...one, written: writtenJson(own[i]) } : one,
   );
-  return { ...topic, written, partitions: each };
+  return { ...now, written, partitions: each };
 }
 
 function writtenJson({ records, bytes }: Written): unknown {
