@@ -49,14 +49,14 @@ interface Decoding {
   readonly encoding: BodyEncoding;
   readonly bytesMax: number;
   /** Waits until others had their turn, while much is put together. */
-  readonly step?: () => Promise<void>;
+  readonly step: () => Promise<void>;
 }
 
 /** The decoded bytes, owned by the caller; "more": than `bytesMax`. Refuses invalid_request for what is not of that
  *  coding. */
 export async function decode(
   bytes: Uint8Array,
-  { encoding, bytesMax, step = () => Promise.resolve() }: Decoding,
+  { encoding, bytesMax, step }: Decoding,
 ): Promise<Uint8Array | "more" | Refusal> {
   // The runtimes pass over a frame of zstd that is cut off: frames are measured first, then each is decoded alone.
   const ends = encoding === "zstd" ? zstdFrames(bytes) : [bytes.length];
@@ -82,7 +82,8 @@ export async function decode(
       return undecodable(encoding);
     start = end;
   }
-  return plain(await joinInSteps(pieces, step));
+  const { buffer, byteOffset, byteLength } = await joinInSteps(pieces, step);
+  return new Uint8Array(buffer, byteOffset, byteLength);
 }
 
 function decoderOf(encoding: BodyEncoding, bytes: Uint8Array, chunkSize: number) {
@@ -108,10 +109,6 @@ export function unpaddedLength(bytes: Uint8Array): number {
 }
 
 const zeros = Buffer.alloc(4_096);
-
-function plain({ buffer, byteOffset, byteLength }: Uint8Array): Uint8Array {
-  return new Uint8Array(buffer, byteOffset, byteLength);
-}
 
 function undecodable(encoding: BodyEncoding, limit = ""): Refusal {
   return refuse(

@@ -230,13 +230,8 @@ export class TopicAdmin {
       this.#place(total - first, { factor: chosenFactor(topic.state), configs }, this.#lost());
     const leaderless = this.#checkMajorities(name, assignments);
     if (leaderless !== null) return leaderless;
-    const changed = await this.#change(topic, {
-      kind: "addPartitions",
-      topicId,
-      first,
-      assignments,
-      ...by,
-    });
+    const command = { kind: "addPartitions", topicId, first, assignments, ...by } as const;
+    const changed = await this.#change(topic, command);
     if (!("ok" in changed)) await this.#untilWritable(topic, first);
     if (!("ok" in changed)) return changed;
     // Somebody else's were faster: what is still wanted comes on top of them. Named replicas fit no more then.
@@ -580,8 +575,8 @@ function partitionsFault(name: string, partitions: number): Refusal | null {
 /** Values checked and canonical, nulls kept. */
 export function checkChanges(
   name: string,
-  changes: Readonly<Record<string, string | null>>,
-): { readonly ok: true; readonly changes: Readonly<Record<string, string | null>> } | Refusal {
+  changes: ConfigChanges,
+): { readonly ok: true; readonly changes: ConfigChanges } | Refusal {
   const unknown = checkConfigNames(Object.keys(changes));
   if (unknown !== null) return unknown;
   const values: Record<string, string> = {};
