@@ -8,6 +8,7 @@ import { refuseUnknown } from "./options.ts";
 import { queryOf } from "./query.ts";
 import type { Histogram, HistogramOptions, LiveStats, Stats, StatsOptions } from "./stats.ts";
 import { TailConnection } from "./tail-connection.ts";
+import { problemError } from "./tail-follower.ts";
 import { get, segment, topicPath, type Ask, type Transport } from "./transport.ts";
 import { fenceToken } from "./writing.ts";
 
@@ -166,7 +167,7 @@ export class Admin {
   }
 
   /** How far topics reach, once a second: the first 1,000 by name, or those named. Rejects with `connection_failed` when the
-   *  stream ends; a new one begins with all topics. */
+   *  stream ends, or with the problem that ends it; a new one begins with all topics. */
   async *followStats({
     topics,
     signal,
@@ -175,7 +176,10 @@ export class Admin {
     const connection = await TailConnection.open(this.#transport, ask);
     try {
       for (;;)
-        for (const { data } of await connection.events()) yield JSON.parse(data) as LiveStats;
+        for (const { type, data } of await connection.events()) {
+          if (type === "problem") throw problemError(data);
+          yield JSON.parse(data) as LiveStats;
+        }
     } finally {
       connection.close();
     }

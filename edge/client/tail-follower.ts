@@ -117,7 +117,7 @@ export class TailFollower {
     if (type === "message") return new ReadRecord(JSON.parse(data) as RecordJson);
     if (type === "gap") this.#gap(JSON.parse(data) as Gap);
     if (type === "end") this.#endAsDeleted();
-    if (type === "problem") throw problemError(JSON.parse(data));
+    if (type === "problem") throw problemError(data);
     return null;
   }
 
@@ -138,9 +138,11 @@ export class TailFollower {
       const events = await this.#connection.events();
       // The greeting alone is no success: a node that greets and leaves would be asked without a pause.
       if (this.#connection.heard > 1) this.#failures = 0;
-      const at = events.findIndex((event) => event.type === "problem" && passes(event));
+      const at = events.findIndex(
+        ({ type, data }) => type === "problem" && problemError(data).retryable,
+      );
       this.#events.push(...(at < 0 ? events : events.slice(0, at)));
-      if (at >= 0) throw problemError(JSON.parse(events[at].data));
+      if (at >= 0) throw problemError(events[at].data);
     } catch (thrown) {
       await this.#recover(thrown);
     }
@@ -183,11 +185,8 @@ export class TailFollower {
   }
 }
 
-function passes({ data }: ServerEvent): boolean {
-  return problemError(JSON.parse(data)).retryable;
-}
-
-function problemError(problem: unknown): RivuletError {
+export function problemError(data: string): RivuletError {
+  const problem: unknown = JSON.parse(data);
   // The token has ended under the tail: the next connection finds out whether there is another.
   if (isProblem(problem))
     return errorOfProblem({ ...problem, retryable: problem.retryable || problem.status === 401 });

@@ -1,6 +1,7 @@
 // GET /v1/stats and its live stream at the door.
 
 import { afterEach, beforeEach, expect, test } from "bun:test";
+import { events as scriptedEvents, scripted } from "./client/scripted-node.ts";
 import { EventReader } from "./events.ts";
 import { openDoor, type DoorUnderTest } from "./harness.ts";
 
@@ -77,4 +78,17 @@ test("who follows the live stream later gets all topics too, and a door that clo
   expect((await second.record()).json).toMatchObject({ all: true, items: [{ topic: "a" }] });
   node.door.close();
   while ((await second.next()) !== null);
+});
+
+test("the client takes the problem that ends a live stream for no stats", async () => {
+  const problem = { status: 403, code: "topic_authorization_failed", detail: "No more" };
+  const { client } = scripted([
+    scriptedEvents(`event: problem\ndata: ${JSON.stringify(problem)}\n\n`),
+  ]);
+  expect(
+    await client.admin
+      .followStats()
+      .next()
+      .catch((thrown: unknown) => thrown),
+  ).toMatchObject({ code: problem.code });
 });
