@@ -49,14 +49,14 @@ interface Decoding {
   readonly encoding: BodyEncoding;
   readonly bytesMax: number;
   /** Waits until others had their turn, while much is put together. */
-  readonly step: () => Promise<void>;
+  readonly step?: () => Promise<void>;
 }
 
 /** The decoded bytes, owned by the caller; "more": than `bytesMax`. Refuses invalid_request for what is not of that
  *  coding. */
 export async function decode(
   bytes: Uint8Array,
-  { encoding, bytesMax, step }: Decoding,
+  { encoding, bytesMax, step = () => Promise.resolve() }: Decoding,
 ): Promise<Uint8Array | "more" | Refusal> {
   // The runtimes pass over a frame of zstd that is cut off: frames are measured first, then each is decoded alone.
   const ends = encoding === "zstd" ? zstdFrames(bytes) : [bytes.length];

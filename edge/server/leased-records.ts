@@ -58,7 +58,10 @@ export const handBack = (...leases: Leases): Promise<void> => returning(leases, 
 
 /** For an answer that may be broken off. They do not come again at once: their next answer would push out another one, and behind
  *  a slow link none would ever arrive. */
-export const handingBack = (...leases: Leases) => returning(leases, { waitsOutLease: true });
+export function handingBack(...leases: Leases): () => void {
+  const back = returning(leases, { waitsOutLease: true });
+  return () => void back();
+}
 
 /** Keeps none of the records' bytes. */
 function returning([broker, groupId, records]: Leases, how: { readonly waitsOutLease?: true }) {
