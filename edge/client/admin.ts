@@ -7,8 +7,7 @@ import type { GroupLag, GroupView, LagHistory } from "./group-view.ts";
 import { refuseUnknown } from "./options.ts";
 import { queryOf } from "./query.ts";
 import type { Histogram, HistogramOptions, LiveStats, Stats, StatsOptions } from "./stats.ts";
-import { TailConnection } from "./tail-connection.ts";
-import { problemError } from "./tail-follower.ts";
+import { problemError, TailConnection } from "./tail-connection.ts";
 import { get, segment, topicPath, type Ask, type Transport } from "./transport.ts";
 import { fenceToken } from "./writing.ts";
 

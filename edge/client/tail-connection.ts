@@ -5,7 +5,7 @@
 
 import { tailTimes } from "../contract/names.ts";
 import type { Environment } from "./environment.ts";
-import { badAnswer, RivuletError } from "./errors.ts";
+import { badAnswer, errorOfProblem, isProblem, RivuletError } from "./errors.ts";
 import { EventParser, type ServerEvent } from "./event-parser.ts";
 import type { Ask, OpenAnswer, Transport } from "./transport.ts";
 
@@ -71,4 +71,12 @@ function lost(how: string, cause?: unknown): RivuletError {
     retryable: true,
     cause,
   });
+}
+
+export function problemError(data: string): RivuletError {
+  const problem: unknown = JSON.parse(data);
+  // The token has ended under the tail: the next connection finds out whether there is another.
+  if (isProblem(problem))
+    return errorOfProblem({ ...problem, retryable: problem.retryable || problem.status === 401 });
+  return new RivuletError("The tail sent a problem that is none", { code: "bad_answer" });
 }

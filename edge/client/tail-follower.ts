@@ -11,11 +11,11 @@
 
 import type { LinkedSignal } from "./attempt.ts";
 import { pause } from "./environment.ts";
-import { awaited, errorOfProblem, isProblem, RivuletError } from "./errors.ts";
+import { awaited, RivuletError } from "./errors.ts";
 import type { ServerEvent } from "./event-parser.ts";
 import { ReadRecord, type RecordJson } from "./read-record.ts";
 import { startQuery, type Showing, type Start } from "./reading.ts";
-import { TailConnection } from "./tail-connection.ts";
+import { problemError, TailConnection } from "./tail-connection.ts";
 import { get, topicPath, type Transport } from "./transport.ts";
 
 export interface Gap {
@@ -183,12 +183,4 @@ export class TailFollower {
       if (!this.#isOver) throw reason;
     }
   }
-}
-
-export function problemError(data: string): RivuletError {
-  const problem: unknown = JSON.parse(data);
-  // The token has ended under the tail: the next connection finds out whether there is another.
-  if (isProblem(problem))
-    return errorOfProblem({ ...problem, retryable: problem.retryable || problem.status === 401 });
-  return new RivuletError("The tail sent a problem that is none", { code: "bad_answer" });
 }
