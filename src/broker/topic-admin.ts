@@ -473,8 +473,10 @@ export class TopicAdmin {
     if (replicas === undefined) return null;
     const isWhole = replicas.length === partitions && partitions > 0;
     const isEven = replicas.every((nodes) => nodes.length === replicas[0].length);
+    const faultOf = (nodes: readonly number[]) =>
+      nodes.length > 0 ? layout.fault(nodes) : "each partition needs a node, and they count from 0";
     const fault = isWhole
-      ? replicas.map((nodes) => layout.fault(nodes)).find((one) => one !== null)
+      ? replicas.map(faultOf).find((one) => one !== null)
       : `the assignment must name nodes of ${partitions} partitions, got ${replicas.length}`;
     if (fault === undefined && isEven) return null;
     const why = fault ?? "each partition needs as many replicas";

@@ -144,3 +144,14 @@ test.each([
   },
   30_000,
 );
+
+test("an assignment that counts partitions from 1 is told so", async () => {
+  await using broker = await startBroker();
+  await using client = await WireClient.connect(broker.kafka);
+  const assignments = [1, 2].map((partitionIndex) => ({ partitionIndex, brokerIds: [1] }));
+  const topic = { name: "t", numPartitions: -1, replicationFactor: -1, assignments, configs: [] };
+  const body = { topics: [topic], timeoutMs: 1000, validateOnly: false };
+  expect(await client.ask({ name: "CreateTopics", version: 7, body })).toMatchObject({
+    topics: [{ errorCode: 39, errorMessage: expect.stringContaining("count from 0") }],
+  });
+}, 30_000);
