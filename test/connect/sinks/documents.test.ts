@@ -33,22 +33,49 @@ test("records whose keys hold nothing do not become one document", () => {
   expect(idOf({ a: 0, b: null })).toBe('{"a":0,"b":null}');
 });
 
-test("after a change of the offsets, only records from there on win over all before", async () => {
+/** Opens tasks on one cluster; each tells its version of an offset. */
+function tasks() {
   let stored: object | undefined;
   const send = (_path: string, { body = stored }) => {
     stored = body;
     return { status: stored ? 200 : 404, text: JSON.stringify({ _source: stored }) };
   };
-  const open = async (rewinds: number, offset: number) => {
-    const context = { name: "c", config: {}, rewinds, partitions: [partitionOf("t", { offset })] };
+  return async (rewinds: number, place: Parameters<typeof partitionOf>[1] = {}) => {
+    const context = { name: "c", config: {}, rewinds, partitions: [partitionOf("t", place)] };
     const versions = new Versions(context as never, { send } as never);
     await versions.open();
-    return (at: number) => BigInt(versions.of({ topic: "t", partition: 0, offset: at }));
+    return (offset: number, partition = place.partition ?? 0) =>
+      BigInt(versions.of({ topic: "t", partition, offset }));
   };
-  const before = await open(0, 0);
-  for (const after of [await open(1, 50), await open(1, 70)]) {
+}
+
+test("after a change of the offsets, only records from there on win over all before", async () => {
+  const open = tasks();
+  const before = await open(0);
+  for (const after of [await open(1, { offset: 50 }), await open(1, { offset: 70 })]) {
     expect(after(5)).toBe(before(5));
     expect(after(50)).toBeGreaterThan(before(100));
+  }
+});
+
+test("a dead letter keeps its version while its partition's task has yet to resume", async () => {
+  const open = tasks();
+  const before = await open(0, { partition: 1, partitionCount: 2 });
+  const other = await open(1, { partitionCount: 2 });
+  expect(other(5, 1)).toBe(before(5));
+  const grown = await open(1, { partition: 1, partitionCount: 4, offset: 50, end: 90 });
+  expect(grown(50)).toBeGreaterThan(before(100));
+});
+
+test.each([0, 1])("a key's new partition wins in each reading from number %d on", async (first) => {
+  const open = tasks();
+  let highest = (await open(0))(0);
+  for (let rewinds = first; rewinds < 3; rewinds++) {
+    const old = await open(rewinds, { partitionCount: 2, offset: 10, end: 100 });
+    const added = await open(rewinds, { partitionCount: 2, partition: 1 });
+    expect(old(10)).toBeGreaterThan(highest);
+    expect(added(0)).toBeGreaterThan(old(99));
+    highest = added(1_000);
   }
 });
 

@@ -7,7 +7,8 @@
 //
 // When a topic gets partitions, what the old ones held at that time keeps the generation before: a key that moves to a
 // new partition must win over its old records, whichever are read first. So do records before the place to which
-// somebody has set the offsets: they come again only as dead letters.
+// somebody has set the offsets: they come again only as dead letters. Such a new reading has a generation for each of the
+// reading before, for it meets the same growths.
 
 import { DataError, type Origin } from "../../data.ts";
 import type { SinkPartition } from "../../plugin.ts";
@@ -21,7 +22,7 @@ interface Generation {
   readonly partitionCount: number;
   /** By partition, its first offset of this generation; only where the topic had grown. */
   readonly starts: Record<number, number>;
-  /** The same where the offsets were changed. */
+  /** The same where the offsets were changed. A partition that it lacks has not been read since. */
   readonly resumes?: Record<number, number>;
 }
 
@@ -62,9 +63,10 @@ export class Versions {
   /** As digits. */
   of({ topic, partition, offset }: Origin): string {
     const line = this.#lines.get(topic)!;
-    const [base] =
-      line.findLast(([, one]) => offset >= ((one.resumes ?? one.starts)[partition] ?? 0)) ??
-      line[0];
+    const isReached = ({ starts, resumes }: Generation) =>
+      offset >= (starts[partition] ?? 0) &&
+      (!resumes || offset >= (resumes[partition] ?? Infinity));
+    const [base] = line.findLast(([, one]) => isReached(one)) ?? line[0];
     return String(base + BigInt(offset));
   }
 
@@ -133,24 +135,28 @@ function withOwn(
   const [{ topic, topicId, partitionCount }] = partitions;
   const reading = { connector, topicId, rewinds, partitionCount };
   const readings = all.filter((one) => isOfTopic(one, reading));
-  const line = readings.filter((one) => one.rewinds === rewinds);
+  const latest = readings.at(-1)?.rewinds;
+  for (const one of readings)
+    if (one.rewinds === latest && latest < rewinds)
+      all.push({ ...one, rewinds, starts: { ...one.starts }, resumes: {} });
+  const line = all.filter((one) => isOfTopic(one, reading) && one.rewinds === rewinds);
   let own = line.find((one) => one.partitionCount === partitionCount);
   if (own === undefined) {
     const isLate =
       line.some((one) => one.partitionCount > partitionCount) ||
       readings.some((one) => one.rewinds > rewinds);
     if (isLate) throw new Error(`A newer task has taken over the topic ${topic}`);
-    if (all.length === generationsMax)
-      throw new Error(
-        `The topic ${topic} has used all generations: write to a new index, with a new generations.index`,
-      );
-    own = { ...reading, starts: {}, ...(rewinds > 0 && line.length === 0 && { resumes: {} }) };
-    all.push(own);
+    all.push((own = { ...reading, starts: {} }));
   }
+  if (all.length > generationsMax)
+    throw new Error(
+      `The topic ${topic} has used all generations: write to a new index, with a new generations.index`,
+    );
   const countBefore =
     line.findLast((one) => one.partitionCount < partitionCount)?.partitionCount ?? 0;
-  for (const { partition, offset, end } of partitions)
-    if (own.resumes) own.resumes[partition] ??= offset;
-    else if (partition < countBefore) own.starts[partition] ??= end;
+  for (const { partition, offset, end } of partitions) {
+    for (const { resumes } of line) if (resumes) resumes[partition] ??= offset;
+    if (partition < countBefore) own.starts[partition] ??= end;
+  }
   return all;
 }
