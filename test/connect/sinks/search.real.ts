@@ -60,6 +60,24 @@ test("a schema becomes the mapping, a key of one field the id, and no key the re
   });
 });
 
+test.each(["same", "next"])(
+  "an index that a tombstone began is mapped by the %s task",
+  async (topic) => {
+    const log = placed({ topic }, [set("a", 1), set("a", null), { ...typedRow, key: "b" }]);
+    await using same = await open(topic);
+    await same.write([log[1]]);
+    await using next = await open(topic);
+    await (topic === "same" ? same : next).write([log[2], log[0]]);
+    expect(Object.keys(await server.documents(topic))).toEqual(["b"]);
+    expect(await server.ask<object>(`GET /${topic}`)).toMatchObject({
+      [topic]: {
+        settings: { index: { gc_deletes: "24h" } },
+        mappings: { properties: { total: { type: "double" }, created: { type: "date" } } },
+      },
+    });
+  },
+);
+
 test("a document that was deleted by hand comes back with its next record", async () => {
   const [first, next] = placed({ topic: "hand" }, [set("a", 1), set("a", 2)]);
   await using sink = await open("hand");

@@ -103,6 +103,7 @@ export function mappingOf(schema: Schema): object | undefined {
 }
 
 export interface Mapping {
+  readonly _meta?: Readonly<Record<string, unknown>>;
   readonly type?: string;
   readonly properties?: Readonly<Record<string, Mapping>>;
 }

@@ -4,7 +4,7 @@
 // (generations.ts).
 
 import { readableJson } from "../../converters/readable.ts";
-import { DataError, isStruct, kindOf, type Schema, type SinkRecord } from "../../data.ts";
+import { DataError, isStruct, kindOf, type SinkRecord } from "../../data.ts";
 import { defineSink, RetriableError, type SinkWriter } from "../../plugin.ts";
 import { isOk, isPassing, unsupported } from "../../remote.ts";
 import { Cluster } from "./cluster.ts";
@@ -49,6 +49,9 @@ export const searchSink = defineSink({
  *  own default is a minute. */
 const deletesKept = "24h";
 
+/** In the `_meta` of an index that was made for a tombstone: the task that has its first document maps it. */
+const unmapped = "rivulet_unmapped";
+
 interface Item {
   readonly status: number;
   readonly error?: { readonly type: string; readonly reason: string };
@@ -65,6 +68,8 @@ class SearchWriter implements SinkWriter {
   readonly #versions: Versions;
   /** That are known to exist. */
   readonly #indices = new Set<string>();
+  /** Those of them that are ready for documents. */
+  readonly #mapped = new Set<string>();
   readonly #overtaken = new Overtaken();
 
   constructor(context: SearchContext, cluster: Cluster, versions: Versions) {
@@ -82,7 +87,7 @@ class SearchWriter implements SinkWriter {
     for (const record of records) {
       const action = this.#actionOf(record);
       if (action === null) continue;
-      if (!this.#indices.has(indexOf(record)) && record.value !== null) await this.#create(record);
+      if (!this.#mapped.has(indexOf(record)) && record.value !== null) await this.#map(record);
       size += action.lines.length;
       if (actions.push(action) < config["batch.size"] && size < config["bulk.size.bytes"]) continue;
       await this.#bulk(actions.splice(0));
@@ -131,43 +136,52 @@ class SearchWriter implements SinkWriter {
     return { record, place, lines };
   }
 
-  async #create(record: SinkRecord): Promise<void> {
-    const { config } = this.#context;
-    const { topic, valueSchema } = record;
-    const path = `/${encodeURIComponent(indexOf(record))}`;
-    const { status } = await this.#cluster.send(path, {
-      method: "HEAD",
-      expected: [400, 403, 404],
-    });
-    if (status === 404) {
-      const isMapped =
-        valueSchema && !config["schema.ignore"] && !config["topic.schema.ignore"].includes(topic);
-      const body = {
-        settings: { gc_deletes: deletesKept },
-        mappings: isMapped ? mappingOf(valueSchema) : undefined,
-      };
-      // Another task may have been first; if anything else is wrong, the bulk request says it.
+  async #create(index: string, mappings: object | undefined): Promise<void> {
+    const path = `/${encodeURIComponent(index)}`;
+    const found = await this.#cluster.send(path, { method: "HEAD", expected: [400, 403, 404] });
+    const body = { settings: { gc_deletes: deletesKept }, mappings };
+    // Another task may have been first; if anything else is wrong, the bulk request says it.
+    if (found.status === 404)
       await this.#cluster.send(path, { method: "PUT", body, expected: [400] });
-    }
-    // Only advice: the user may lack the right to ask.
-    if (valueSchema) await this.#warnOfDates(path, valueSchema).catch(() => {});
-    this.#indices.add(indexOf(record));
+    this.#indices.add(index);
   }
 
-  async #warnOfDates(path: string, schema: Schema): Promise<void> {
-    const { text } = await this.#cluster.send(`${path}/_mapping`, { method: "GET" });
-    const indices = JSON.parse(text) as Record<string, { mappings: Mapping }>;
-    for (const [index, { mappings }] of Object.entries(indices)) {
-      const fields = misreadDates(schema, mappings).join(", ");
+  async #map(record: SinkRecord): Promise<void> {
+    const { config } = this.#context;
+    const { topic, valueSchema } = record;
+    const isIgnored = config["schema.ignore"] || config["topic.schema.ignore"].includes(topic);
+    const wanted = valueSchema && !isIgnored ? mappingOf(valueSchema) : undefined;
+    await this.#create(indexOf(record), wanted);
+    const path = `/${encodeURIComponent(indexOf(record))}/_mapping`;
+    for (const [index, { mappings }] of Object.entries(await this.#mappingsAt(path))) {
+      const { [unmapped]: isUnmapped, ..._meta } = mappings?._meta ?? {};
+      const request = { method: "PUT", body: { ...wanted, _meta }, expected: [400, 403] };
+      if (isUnmapped) await this.#cluster.send(path, request);
+      const fields = valueSchema ? misreadDates(valueSchema, mappings).join(", ") : "";
       if (fields === "") continue;
       this.#context.warn(
         "dates",
         `The index ${index} takes the days, µs or ns of ${fields} for ms: make them texts by TimestampConverter, or map them as numbers`,
       );
     }
+    this.#mapped.add(indexOf(record));
+  }
+
+  /** By index; none if the user may not ask. */
+  async #mappingsAt(path: string): Promise<Record<string, { mappings?: Mapping }>> {
+    try {
+      return JSON.parse((await this.#cluster.send(path, { method: "GET" })).text) as never;
+    } catch (thrown) {
+      if (thrown instanceof RetriableError) throw thrown;
+      return {};
+    }
   }
 
   async #bulk(actions: readonly Action[]): Promise<void> {
+    // For a delete with a version the cluster would make the index itself.
+    if (this.#context.config["write.method"] === "insert")
+      for (const index of new Set(actions.map(({ record }) => indexOf(record))))
+        if (!this.#indices.has(index)) await this.#create(index, { _meta: { [unmapped]: true } });
     const body = actions.map(({ lines }) => lines).join("");
     const path = "/_bulk?filter_path=errors,items.*.status,items.*.error.type,items.*.error.reason";
     const answer = await this.#cluster.send(path, { method: "POST", body, expected: [413] });
