@@ -134,6 +134,21 @@ function resumptionTests(subject: Subject): void {
     expect(story(reading).join()).toBe("r1,r2,r3,r1,d3,r2");
   });
 
+  test("so does one behind a gap, however often it is cut off", async () => {
+    const config = { "snapshot.mode": "when_needed", "max.batch.size": "1" };
+    await using trial = await trialOf(subject, `${three}, (4, 0)`, config);
+    const { reading } = trial;
+    await reading.run({ snapshotOnly: true });
+    reading.offset = { ...reading.offset, gap: "Lost" };
+    await reading.run({ batches: 1 });
+    await trial.run("DELETE FROM items WHERE id = 3");
+    await reading.run({ batches: 1 });
+    await trial.run("DELETE FROM items WHERE id = 4");
+    await reading.run({ snapshotOnly: true });
+    expect(story(reading).join()).toBe("r1,r2,r3,r4,r1,d3,d4,r2");
+    expect(reading.offset).not.toHaveProperty("snapshotAgain");
+  });
+
   test("a snapshot that is cut off without a primary key tells of a delete behind it", async () => {
     const config = { "message.key.columns": ".*:id", "max.batch.size": "1" };
     await using trial = await trialOf(subject, three.replace("PRIMARY KEY", ""), config);

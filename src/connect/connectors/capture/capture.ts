@@ -95,7 +95,7 @@ async function* withoutGap(
       throw new GapError(
         "The snapshot was taken with snapshot.mode=initial_only, which follows no changes",
       );
-    yield* follow(context, database, offset);
+    yield* follow(context, database, { offset, start: noProgress });
   } catch (cause) {
     if (!(cause instanceof GapError)) throw cause;
     if (mode !== "when_needed") {
@@ -110,7 +110,8 @@ async function* withoutGap(
       "gap",
       `${cause.message}. The tables were read anew; rows that were deleted meanwhile got no event`,
     );
-    yield* follow(context, database, null);
+    const start = { ...noProgress, snapshotAgain: true } as const;
+    yield* follow(context, database, { offset: null, start });
   }
 }
 
@@ -125,10 +126,11 @@ async function* snapshotAlone(
   yield* readSnapshot(context, { tables, position: { snapshotOnly: true }, progress });
 }
 
+/** `start`: of a new snapshot. */
 async function* follow(
   context: SourceContext<CaptureConfig>,
   database: Database,
-  offset: Position | null,
+  { offset, start }: { readonly offset: Position | null; readonly start: Progress },
 ): AsyncGenerator<SourceBatch> {
   const mode = context.config["snapshot.mode"];
   let position: Position;
@@ -143,12 +145,12 @@ async function* follow(
   const isDue =
     mode === "always" || (offset === null && (mode === "initial" || mode === "when_needed"));
   if (unfinished !== null || isDue) {
-    const progress = unfinished ?? noProgress;
+    const progress = unfinished ?? start;
     const view = await viewOf(context, database);
     if (offset !== null) {
       // Where an earlier snapshot has sent the rows, all changes count: this one would not tell of those that were deleted.
-      const covered =
-        mode === "always" ? { snapshotTable: "\u{ffff}", snapshotKey: null } : progress;
+      const isRepeated = mode === "always" || progress.snapshotAgain;
+      const covered = isRepeated ? { snapshotTable: "\u{ffff}", snapshotKey: null } : progress;
       for await (const batch of database.stream(position, {
         end: view.position,
         progress: covered,
@@ -194,7 +196,11 @@ async function* withHeartbeats(
   }
 }
 
-function progressOf({ snapshotTable, snapshotKey }: Position): Progress | null {
+function progressOf({ snapshotTable, snapshotKey, snapshotAgain }: Position): Progress | null {
   if (typeof snapshotTable !== "string") return null;
-  return { snapshotTable, snapshotKey: typeof snapshotKey === "string" ? snapshotKey : null };
+  return {
+    snapshotTable,
+    snapshotKey: typeof snapshotKey === "string" ? snapshotKey : null,
+    ...(snapshotAgain === true && { snapshotAgain }),
+  };
 }

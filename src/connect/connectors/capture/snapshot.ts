@@ -13,6 +13,8 @@ export type Progress = {
   readonly snapshotTable: string;
   /** JSON. null: the table has no key, and is read from its start again. */
   readonly snapshotKey: string | null;
+  /** It follows a gap, so the topics may hold rows that it has yet to read. */
+  readonly snapshotAgain?: true;
 };
 
 export interface SnapshotTable<Item = unknown> {
@@ -67,7 +69,7 @@ export async function* readSnapshot(
               snapshotKey: held.table.keyOf(held.row),
             };
             context.report({ snapshot: { table: table.id, rows: count } });
-            yield { records: batch.take(), offset: { ...position, ...reached } };
+            yield { records: batch.take(), offset: { ...position, ...progress, ...reached } };
           }
         }
         held = { table, row, mark };
