@@ -64,14 +64,14 @@ async function settle(call: Invocation, verb: string, how: object): Promise<numb
   for await (const some of leasesIn(call)) {
     count += some.length;
     const body = { leases: some, ...how };
-    failed.push(...(await post<Settled>(call, verb, body)).failed);
+    for (const one of (await post<Settled>(call, verb, body)).failed) {
+      failed.push(one);
+      if (!options.json) terminal.say(`${one.lease}: ${one.detail}`);
+    }
   }
   const settled = count - failed.length;
   if (options.json) await terminal.out(`${JSON.stringify({ settled, failed })}\n`);
-  else {
-    for (const one of failed) terminal.say(`${one.lease}: ${one.detail}`);
-    terminal.say(`Done for ${plural(settled, "lease")}`);
-  }
+  else terminal.say(`Done for ${plural(settled, "lease")}`);
   return failed.length === 0 ? 0 : 1;
 }
 

@@ -1,5 +1,6 @@
 import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { createConnection } from "node:net";
+import { Readable } from "node:stream";
 import { connect } from "../../edge/client/client.ts";
 import { defaultEnvironment } from "../../edge/client/environment.ts";
 import { lease, leaseOnce } from "../../edge/client/queues.ts";
@@ -319,4 +320,12 @@ test("a leased record is written again as it is", async () => {
   const { group, topics } = await queueOf("a1");
   await leaseOnce(client, { group, topics }, (record) => client.send(group, record));
   expect(await broker.read(group)).toMatchObject([{ value: "a1" }, { key: "a", value: "a1" }]);
+});
+
+test("queue ack tells a refusal at once, so also when a later line ends it", async () => {
+  const { group, take } = await queueOf("a");
+  await take();
+  const input = Readable.from(["nonsense\n", "{}\n"].map((line) => Buffer.from(line)));
+  const { err } = await runLine(`queue ack ${group} --url ${broker.url}`, { input });
+  expect(err).toMatch(/^nonsense: .*\n.*names no lease/);
 });
