@@ -245,6 +245,7 @@ const rows: readonly Command[] = [
       "Prints records as they are written and goes on until Ctrl-C. When the node goes away it waits for it and goes on\n" +
       "after the last record that it printed. A topic that is not there yet is waited for. A null value is printed as\n" +
       "null. --key-separator is a tab unless given. Only --format json keeps a record with line ends on one line.\n" +
+      "If records are deleted before their turn, --until-end says so, prints the rest and, without --group, exits with 1.\n" +
       "With --group it is a member: it prints its share, commits what is printed, and hands over when it ends.\n" +
       "--until-end then stops once the group has passed the end, or when this member has got nothing for 3 s.\n" +
       "It exits with 1 if records are left and no other member that reads the topic is heard within 20 s.\n" +

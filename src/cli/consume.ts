@@ -21,6 +21,7 @@ import { queryOf } from "../../edge/client/query.ts";
 import { decoding, type ReadOptions } from "../../edge/client/reading.ts";
 import { headerNames, mediaTypes } from "../../edge/contract/names.ts";
 import { parseIsoTime } from "../iso-time.ts";
+import { CursorWriter, readCursor } from "../records/cursor.ts";
 import { systemWorld } from "../world.ts";
 import { word } from "../shell-word.ts";
 import { describeProblem, segment, unreachable, urlsOf } from "./client.ts";
@@ -67,8 +68,8 @@ export async function consume(call: Invocation): Promise<number> {
   });
   try {
     if (call.options.group !== null) return await followInGroup(client, { call, printer, told });
-    if (call.options.untilEnd) await readToEnd(client, { call, printer, told });
-    else await follow(client, { call, printer, told });
+    if (call.options.untilEnd) return await readToEnd(client, { call, printer, told });
+    await follow(client, { call, printer, told });
     await printer.flush();
   } catch (thrown) {
     if (!(thrown instanceof RivuletError)) throw thrown;
@@ -213,7 +214,8 @@ async function printSetAside(call: Invocation, path: string): Promise<number> {
   return code;
 }
 
-async function readToEnd(client: Client, { call, printer, told }: Reading): Promise<void> {
+/** The exit code: 1 if records were deleted before their turn. */
+async function readToEnd(client: Client, { call, printer, told }: Reading): Promise<number> {
   const [topic] = call.positionals;
   const where = call.options.where ?? undefined;
   const wanted = {
@@ -227,7 +229,11 @@ async function readToEnd(client: Client, { call, printer, told }: Reading): Prom
   const read = pageReader(client, topic);
   let page = await read({ ...startOf(call, "earliest"), ...wanted });
   told.over();
-  if (page.partitions.length === 0) return await readOwnKeys(client, page, { call, printer });
+  if (page.partitions.length === 0) {
+    await readOwnKeys(client, page, { call, printer });
+    await printer.flush();
+    return 0;
+  }
   // Among regions, a page that stops before the end tells the ends of the replicas there, which may lag.
   const isWhole = page.partitions.every((one) => one.nextOffset >= one.highWatermark);
   const latest = isWhole
@@ -241,17 +247,39 @@ async function readToEnd(client: Client, { call, printer, told }: Reading): Prom
       });
   if (wanted.consistency !== undefined) tellAge(call, latest);
   const endOf = endsOf(latest);
-  for (;;) {
+  for (let code = 0; ;) {
     for (const record of page.records)
       if (record.offset < endOf(record.partition)) await printer.print(record.toJSON());
     await printer.flush();
     const behind = page.partitions.some((one) => one.nextOffset < endOf(one.partition));
-    if (!behind || printer.done) return;
+    if (!behind || printer.done) return code;
     if (where !== undefined)
       call.terminal.progress(`Searching: at ${percentOf(page)}% of ${topic}`);
-    page = await read({ from: { cursor: page.cursor }, ...wanted });
+    try {
+      page = await read({ from: { cursor: page.cursor }, ...wanted });
+    } catch (thrown) {
+      const { gap, cursor } = skipDeleted(page.cursor, thrown);
+      page = { ...page, records: [], cursor };
+      if (gap.wanted >= endOf(gap.partition)) continue;
+      tellGap(call, gap);
+      code = 1;
+    }
     if (where !== undefined) call.terminal.progress("");
   }
+}
+
+/** The cursor, moved on to the log start that a refusal tells. Throws any other error again. */
+function skipDeleted(text: string, thrown: unknown): { gap: Gap; cursor: string } {
+  if (!(thrown instanceof RivuletError) || thrown.code !== "offset_out_of_range") throw thrown;
+  const cursor = readCursor(text);
+  const at = cursor?.positions.find(({ partition }) => partition === thrown.problem?.["partition"]);
+  const offset = Number(thrown.problem?.["logStartOffset"]);
+  if (!(cursor && at && at.offset < offset)) throw thrown;
+  const writer = new CursorWriter(cursor.topicId, cursor.all ? "all" : "some", cursor.filter);
+  return {
+    gap: { partition: at.partition, wanted: at.offset, logStartOffset: offset },
+    cursor: writer.write(cursor.positions.map((one) => (one === at ? { ...at, offset } : one))),
+  };
 }
 
 function pageReader(client: Client, topic: string): (options: ReadOptions) => Promise<Page> {

@@ -124,3 +124,12 @@ test.each([
   const line = `consume shared --group shared --until-end --url ${broker.url}`;
   expect((await runLine(line, { onPause })).code).toBe(code);
 });
+
+test("--until-end prints what is left when a deletion overtakes it, says so, and fails", async () => {
+  await fill("overtaken", 1_003);
+  const path = "/v1/topics/overtaken/partitions/0/records?before=1002";
+  using _ = intercept("cursor=", () => fetch(broker.url + path, { method: "DELETE" }));
+  const { code, out, err } = await consume("overtaken --until-end");
+  expect([code, out.slice(-9)]).toEqual([1, "999\n1002\n"]);
+  expect(err).toEndWith('{"partition":0,"wanted":1000,"logStartOffset":1002}');
+});

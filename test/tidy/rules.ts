@@ -258,6 +258,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     "src/node",
     "src/cluster",
     "src/journal",
+    "src/records",
     "edge/client",
     "edge/contract",
     ".",
