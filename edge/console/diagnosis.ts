@@ -238,6 +238,14 @@ function hotKeyOf(records: readonly { readonly key?: string | null }[]): HotKey 
   return { key: most[0], share: most.length / records.length };
 }
 
+/** What retention has taken ahead of the group, which no lag shows; null: nothing. */
+export function missedBy(partitions: Group["partitions"]): string | null {
+  const missed = sum(
+    partitions.map((row) => Math.max(0, row.logStartOffset - (row.offset ?? Infinity))),
+  );
+  return missed > 0 ? `Up to ${counted(missed, "record")} deleted unread` : null;
+}
+
 /** Whether the time behind grows, as a sentence. */
 export function trendOf(lagMs: number | null, history: LagHistory | null): string {
   if (lagMs !== null && lagMs < behindMs) return "Keeps up";

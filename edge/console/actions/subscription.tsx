@@ -38,7 +38,7 @@ export function CreateSubscription() {
         problem?.retryable
           ? `Cannot tell yet whether the name is free: ${problem.message}`
           : value === null
-            ? "The records, from the earliest on, are read with your rights and posted to the URL."
+            ? "The records are read with your rights and posted to the URL: from the earliest on, or from where a group of this name stands."
             : `There is a subscription ${typed} already.`
       }
       request={

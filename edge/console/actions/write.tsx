@@ -52,14 +52,19 @@ interface WriteFormProps {
 
 function WriteForm({ source, model }: WriteFormProps) {
   const [topic, setTopic] = useState(source);
-  const [partition, setPartition] = useState("");
-  const [key, setKey] = useState(model?.keyBase64 ?? model?.key ?? null);
+  const [chosen, setPartition] = useState("");
+  const storedKey = model?.keyBase64 ?? model?.key ?? null;
+  const [key, setKey] = useState(storedKey);
   const [format, setFormat] = useState(
     model?.valueBase64 ? "base64" : model?.value === null ? "null" : "text",
   );
   const [value, setValue] = useState(model?.valueBase64 ?? model?.value ?? "");
   const [headers, setHeaders] = useState(model?.headers ?? []);
   const exists = useExists(topic) || topic === source;
+  // Its producer may place keys otherwise, as librdkafka does. In another partition a tombstone would delete nothing.
+  const kept =
+    key !== null && key === storedKey && topic === source ? String(model!.partition) : "";
+  const partition = chosen || kept;
   const record = {
     ...(key !== null && (model?.keyBase64 ? { keyBase64: key } : { key })),
     ...(format === "base64"
@@ -92,7 +97,7 @@ function WriteForm({ source, model }: WriteFormProps) {
       <div class="fields">
         <Field label="Value is" value={format} set={setFormat} options={formats} />
         <Field label="Topic" value={topic} set={setTopic} />
-        <PartitionField placeholder="by key" value={partition} set={setPartition} />
+        <PartitionField placeholder={kept || "by key"} value={chosen} set={setPartition} />
       </div>
       <HeaderFields headers={headers} set={setHeaders} />
     </ActionDialog>

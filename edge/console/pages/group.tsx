@@ -8,6 +8,7 @@ import {
   furthestBehind,
   lateMs,
   memberName,
+  missedBy,
   progressOf,
   trendOf,
   type Progress,
@@ -103,7 +104,7 @@ function Heading({ group }: { readonly group: Group }) {
 }
 
 function LagOverTime({
-  group: { lag, lagMs, type },
+  group: { lag, lagMs, type, partitions },
   history,
 }: {
   readonly group: Group;
@@ -123,7 +124,7 @@ function LagOverTime({
         </Figure>
         {type !== "share" && (
           <Figure title="Trend">
-            <p>{trendOf(lagMs, history)}</p>
+            <p>{missedBy(partitions) ?? trendOf(lagMs, history)}</p>
           </Figure>
         )}
       </dl>

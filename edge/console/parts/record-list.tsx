@@ -169,9 +169,10 @@ function ListEnd({ feed }: { readonly feed: RecordFeed }) {
     if (feed.records.value.length > 0)
       return isFiltered ? "No older record matches." : "The log begins here.";
     if (!feed.isLive) return isFiltered ? "No record matches up to here." : "No record up to here.";
+    const wasCut = page.partitions.some(({ logStartOffset }) => logStartOffset > 0);
     return isFiltered
       ? "No record matches. The next one that does appears here."
-      : "No record yet. The next one appears here.";
+      : `No record ${wasCut ? "is left" : "yet"}. The next one appears here.`;
   }
   if (feed.isFull)
     return (

@@ -144,3 +144,18 @@ test("access: a node that is exposed without credentials says so", async () => {
   await reader.sees(".banner", "not secured");
   await reader.isAccessible("access-insecure");
 });
+
+test.each([
+  ["literal", "ord*"],
+  ["prefixed", "*"],
+  ["literal", "orders "],
+])("access: a denial of the %s name '%s' holds", async (Pattern, Name) => {
+  await using shop = await startShop();
+  await using admin = await visit(shop, "access/acls?do=add");
+  await logIn(admin, shop.admin);
+  await admin.enter({ User: "shop", Permission: "deny", Pattern, Name });
+  await admin.click("Add ACL");
+  await admin.sees(".notice", "added");
+  const token = await shop.tokenOf("ann", { may: [{ do: "read", topic: "orders" }] });
+  expect(await shop.status(token, read)).toBe(403);
+});

@@ -221,3 +221,40 @@ test("an INSERT that the browser sends again is written once", async () => {
   expect(await sqlAt(broker.url).rows("SELECT total FROM orders")).toEqual([[1]]);
   await tab.sees(".problem", /arrived before/);
 });
+
+test("a record that is written again stays in its partition while key and topic do", async () => {
+  await using broker = await startBroker();
+  await broker.createTopic("bikes", { partitions: 2 });
+  const records = [0, 1].map((partition) => ({ key: "k", value: "v", partition }));
+  await ask(broker, "POST /v1/topics/bikes/records", { records });
+  await using tab = await visit(broker, "topics");
+  for (const { partition } of records) {
+    await tab.page.goto(`topics/bikes?do=write&on=${partition}/0`);
+    await tab.enter({ Key: "other" });
+    await tab.sees(".effect", "the partition of its key");
+    await tab.enter({ Key: "k", "Value is": "none (tombstone)" });
+    await tab.click("Write record");
+    expect(await tab.page.textContent(".notice")).toContain(`bikes-${partition}`);
+  }
+});
+
+test("records that were deleted unread are not shown as read, or as never written", async () => {
+  await using broker = await startBroker();
+  await broker.send("old", [{ value: "a" }, { value: "b" }, { value: "c" }]);
+  const offsets = [{ topic: "old", partition: 0, offset: 1 }];
+  await ask(broker, "POST /v1/groups/late/offsets", { offsets });
+  await ask(broker, "DELETE /v1/topics/old/partitions/0/records?before=3");
+  await using tab = await visit(broker, "groups/late");
+  expect(await tab.page.textContent("dd p")).toBe("Up to 2 records deleted unread");
+  await tab.page.goto("topics/old");
+  await tab.sees(".end", "No record is left");
+});
+
+test("a quota's user may be written as a principal", async () => {
+  await using broker = await startBroker();
+  await using tab = await visit(broker, "access/quotas?do=add");
+  await tab.enter({ User: "User:billing ", "Write, bytes/s": "1000" });
+  await tab.click("Set quota");
+  await tab.sees(".notice", "changed");
+  expect(await ask(broker, "GET /v1/quotas")).toMatchObject({ items: [{ user: "billing" }] });
+});

@@ -83,6 +83,12 @@ export const Acls = () => (
   />
 );
 
+/** A star means what it does in `rivulet acl add`. Taken as a letter it would match nothing, and a denial would not hold. */
+function patternOf(name: string): Partial<Acl> {
+  if (name === "*") return { name, patternType: "literal" };
+  return name.endsWith("*") ? { name: name.slice(0, -1), patternType: "prefixed" } : { name };
+}
+
 function AddAcl() {
   const [{ user, ...fields }, bind] = useFields({
     user: "",
@@ -97,6 +103,7 @@ function AddAcl() {
   const isCluster = fields.resourceType === "cluster";
   const acl: Acl = {
     ...fields,
+    ...patternOf(fields.name.trim()),
     ...(isCluster && { patternType: "literal", name: "kafka-cluster" }),
     principal: `User:${userName(user.trim())}`,
     operation: possible.includes(fields.operation) ? fields.operation : possible[0],
@@ -128,6 +135,7 @@ function AddAcl() {
             label="Pattern"
             options={choices(["literal", "prefixed"])}
             {...bind("patternType")}
+            value={acl.patternType}
           />
         )}
         {!isCluster && <Field label="Name" placeholder="* for all" {...bind("name")} />}

@@ -45,7 +45,7 @@ export const ApiKeys = () => (
       Rotate: ({ id, principal }) => (
         <ActionDialog
           title="Rotate key"
-          effect={`Makes a new key for ${principal}. The key ${id} works for one more hour.`}
+          effect={`Makes a new key for ${principal}. The key ${id} works for one more hour. If it stored subscriptions, store them again: they stop with it.`}
           request={{
             method: "POST",
             path: v1(["api-keys", id, "rotate"]),

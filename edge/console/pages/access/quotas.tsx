@@ -5,6 +5,7 @@ import { AccessList, changed, useFields } from "../../parts/access-list.tsx";
 import { ActionDialog } from "../../parts/action-dialog.tsx";
 import { Field } from "../../parts/form.tsx";
 import { v1 } from "../../request.ts";
+import { userName } from "../../session.ts";
 
 /** Of user and client id: null is the default for each, and what is left out is no part of it. */
 interface Quota {
@@ -59,7 +60,12 @@ function SetQuota({ old }: { readonly old?: Quota }) {
   const rates = Object.fromEntries(
     given.map(([name, text]) => [name, text === "" ? null : Number(text)]),
   );
-  const body = { user: entityOf(user), clientId: entityOf(clientId), ...old, rates };
+  const body = {
+    user: entityOf(userName(user.trim())),
+    clientId: entityOf(clientId.trim()),
+    ...old,
+    rates,
+  };
   const isComplete = whose(body) !== "" && given.length > 0 && !Object.values(rates).includes(NaN);
   // A new one may name somebody who has a quota already, whose other limits the reader does not see here.
   const [blank, others] = old ? ["No limit", ""] : ["Unchanged", " Any other limits stay."];
