@@ -24,6 +24,8 @@ interface Reach {
   readonly offset: number;
   /** When it last reached the changelog's end, or was empty; ms since the Unix epoch. */
   readonly endSeenAt: number;
+  /** trustMsOf() at that time: a longer retention brings no tombstone back. Older files lack it. */
+  readonly trustMs?: number;
 }
 
 const writeBehind = { ms: 1_000, rows: 100_000 } as const;
@@ -98,7 +100,7 @@ export class StateFile {
     const isTrusted =
       reach?.topicId === changelog.topicId &&
       reach.restoredAt === changelog.restoredAt &&
-      this.#world.now() - reach.endSeenAt < changelog.trustMs;
+      this.#world.now() - reach.endSeenAt < Math.min(changelog.trustMs, reach.trustMs ?? Infinity);
     if (reach !== undefined && !isTrusted) this.discard();
     try {
       return await this.#readOn(changelog, signal);
@@ -171,11 +173,12 @@ export class StateFile {
   }
 
   async #readOn(changelog: Changelog, signal: AbortSignal): Promise<number> {
-    let reach = this.#reach.get("") ?? {
+    const sighting = () => ({ endSeenAt: this.#world.now(), trustMs: changelog.trustMs });
+    let reach: Reach = this.#reach.get("") ?? {
       topicId: changelog.topicId,
       restoredAt: changelog.restoredAt,
       offset: 0,
-      endSeenAt: this.#world.now(),
+      ...sighting(),
     };
     let count = 0;
     const pages = changelog.read(this.#world, reach.offset, signal);
@@ -184,7 +187,7 @@ export class StateFile {
         if (key[0] === tags.state) restoreRow(this.#store, { key: key.subarray(1), value });
         else if (key[0] !== tags.view) this.#own.set(fromArray(key), value ?? undefined);
       }
-      reach = { ...reach, offset: nextOffset, ...(isLast && { endSeenAt: this.#world.now() }) };
+      reach = { ...reach, offset: nextOffset, ...(isLast && sighting()) };
       this.#reach.set("", reach);
       count += records.length;
       this.writeIfDue();

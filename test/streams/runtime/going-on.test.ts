@@ -177,6 +177,20 @@ test("a longer delete.retention.ms revives neither a copy on the disk nor a curs
   expect([begins.mock.calls.length, live.events[1].kind]).toEqual([1, "rows"]);
 });
 
+test("nor a state file", async () => {
+  await using rig = await Rig.start();
+  const configs = { "cleanup.policy": "compact", "delete.retention.ms": 3_600_000 };
+  await rig.client.admin.createTopic("bank-changelog", { partitions: 1, configs });
+  const first = rig.run({ graph: copying("in") });
+  await dealtWith(first, 0);
+  await first.stop();
+  await rig.client.admin.alterConfigs("bank-changelog", { "delete.retention.ms": 86_400_000 });
+  const world = { ...systemWorld, now: () => systemWorld.now() + 7_200_000 };
+  const next = rig.run({ graph: copying("in"), world });
+  await dealtWith(next, 0);
+  expect(next.reports[0].restored).toBe(1);
+});
+
 test("a changelog that keeps no tombstones does not hang the node", async () => {
   await using rig = await Rig.start();
   const made = app("bank");

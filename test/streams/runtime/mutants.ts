@@ -23,7 +23,7 @@ const mutants: Readonly<Record<string, Edit & { readonly by: string }>> = {
   },
   "a week-old file is kept": {
     file: `${runtime}/state-file.ts`,
-    find: "< changelog.trustMs",
+    find: "< Math.min(changelog.trustMs, reach.trustMs ?? Infinity)",
     replace: "< Infinity",
     by: "faults",
   },
