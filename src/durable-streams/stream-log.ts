@@ -7,6 +7,7 @@
 import type { RecordVerbs } from "../broker/broker.ts";
 import { appendIfEndsAt, appendMs } from "../broker/conditional-append.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
+import { isJump } from "../cluster/sole-survivor.ts";
 import { Fault, faultOf, granted } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { batchBytes, type NewRecord } from "../records/batch-builder.ts";
@@ -91,8 +92,8 @@ export class StreamLog {
     );
     this.#checkTopic();
     this.startOffset = logStartOffset;
-    // A cluster that was recovered from the loss of its majority may have less than it had.
-    if (end < before.end) this.known = new Head();
+    // A log that is shorter, or whose offsets have jumped, may have lost what the head knows.
+    if (end < before.end || isJump(end - before.end)) this.known = new Head();
     if (end <= this.known.end) return this.known;
     const shortcut = newestStateFrom(end);
     try {

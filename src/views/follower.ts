@@ -7,6 +7,7 @@
 // for ten minutes; the copy stays.
 
 import type { Broker } from "../broker/broker.ts";
+import { isJump } from "../cluster/sole-survivor.ts";
 import { Fault } from "../errors.ts";
 import { tags, trustMsOf } from "../streams/runtime/changelog-format.ts";
 import { Bell } from "../streams/runtime/waiting.ts";
@@ -47,6 +48,8 @@ export class Follower {
   #askedAt = 0;
   #isFollowing = false;
   #trouble: unknown = null;
+  /** By partition, the highest that a page has told. */
+  #logEnds: readonly number[] = [];
 
   constructor(parts: FollowerParts) {
     this.#parts = parts;
@@ -150,7 +153,8 @@ export class Follower {
       const detail = `Raise the delete.retention.ms of ${topic}: deletions may be gone before they are read`;
       throw new Fault("invalid_config", detail);
     }
-    if (!this.#isTrusted) await this.#alone(() => this.copy.begin({ shards, ...sighting() }));
+    const begin = () => this.#alone(() => this.copy.begin({ shards, ...sighting() }));
+    if (!this.#isTrusted) await begin();
     this.applied.ring();
     const pages = await readPages(broker, topic, {
       offsets: this.copy.offsets,
@@ -158,9 +162,17 @@ export class Follower {
       signal: closing,
     });
     if (this.isDeleted || !this.#isTrusted) return;
+    if (pages.some((page) => this.#hasJumped(page))) return await begin();
+    this.#logEnds = pages.map(({ endOffset }, at) => Math.max(endOffset, this.#logEnds[at] ?? 0));
     for (const page of pages) if (!(await this.#apply(page))) return;
     if (pages.every(({ nextOffset, endOffset }) => nextOffset >= endOffset))
       this.copy.sawEnd(sighting());
+  }
+
+  /** Since the page before, as behind every loss: the copy may have rows that the log has not. */
+  #hasJumped({ partition, endOffset }: LogPage): boolean {
+    const offset = this.copy.offsets[partition];
+    return offset > 0 && isJump(endOffset - (this.#logEnds[partition] ?? offset));
   }
 
   /** False: the copy is elsewhere now. */

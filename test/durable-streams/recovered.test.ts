@@ -6,7 +6,9 @@ import { rows } from "../../src/durable-streams/catalog-table.ts";
 import { Catalog } from "../../src/durable-streams/catalog.ts";
 import { create } from "../../src/durable-streams/creation.ts";
 import { Lifetimes } from "../../src/durable-streams/lifetimes.ts";
+import { StreamLog } from "../../src/durable-streams/stream-log.ts";
 import { Streams } from "../../src/durable-streams/streams.ts";
+import { topicOf } from "../../src/durable-streams/names.ts";
 // A node loads it on demand, which would take real time.
 import "../../src/durable-streams/durable-streams.ts";
 import { formed } from "../simulation/controller/formed.ts";
@@ -69,4 +71,32 @@ test("a stream whose row says that it is being made lives if it has content, and
     site.await(parts.streams.find("full").then((one) => parts.streams.extentOf(one)))?.tail,
   ).toBe(1);
   expect(leftCreating("empty", async () => [])).toBeUndefined();
+}, 60_000);
+
+test("a node that has seen an append which is then lost does not take its retry for a duplicate", () => {
+  using site = new Site(1);
+  const { node, lose, recover } = formed(site, 3, [1, 2, 3]);
+  const at = (nodeId: number) => partsAt(site, node(nodeId).broker!);
+  const settings = { ttlSeconds: null, expiresAt: null, contentType: null, fork: null };
+  const { stream } = site.await(
+    create(at(2), { ...settings, path: "s", closes: false, valuesFor }),
+  )!;
+  const topic = { topic: topicOf("s"), topicId: stream.topicId };
+  const producer = { id: "p", epoch: 0, seq: 0 };
+  const append = { values: [new Uint8Array(1)], producer, seq: null, closes: false };
+  site.run(1_000);
+  lose([1]);
+  site.run(10_000);
+  const before = new StreamLog(at(2), topic);
+  site.await(before.append(append));
+  lose([2, 3]);
+  node(1).start();
+  demand(site, "the survivor runs", () => node(1).broker !== null);
+  site.run(6_000);
+  site.await(recover(1));
+  site.run(10_000);
+  demand(site, "it runs again", () => node(1).broker !== null);
+  // As at a node without a replica, which runs on while single partitions are recovered.
+  const after = Object.assign(new StreamLog(at(1), topic), { known: before.known });
+  expect(site.await(after.append(append)).kind).toBe("written");
 }, 60_000);

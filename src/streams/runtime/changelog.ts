@@ -30,6 +30,7 @@ import { isAtEnd, pageBytes } from "./input-topic.ts";
 export interface ChangelogPage {
   readonly records: readonly ChangelogRecord[];
   readonly nextOffset: number;
+  readonly highWatermark: number;
   /** It reaches the end of what is committed. */
   readonly isLast: boolean;
 }
@@ -84,10 +85,10 @@ export class Changelog {
     offset: number,
     signal: AbortSignal,
   ): AsyncGenerator<ChangelogPage, void> {
-    for (let coming = this.#page(world, offset, signal); ;) {
+    for (let coming = this.page(world, offset, signal); ;) {
       const page = await coming;
       if (page.isLast) return yield page;
-      coming = this.#page(world, page.nextOffset, signal);
+      coming = this.page(world, page.nextOffset, signal);
       coming.catch(() => undefined);
       yield page;
     }
@@ -110,7 +111,7 @@ export class Changelog {
     return receipts.at(-1)!.offset + 1;
   }
 
-  async #page(world: World, offset: number, signal: AbortSignal): Promise<ChangelogPage> {
+  async page(world: World, offset: number, signal: AbortSignal): Promise<ChangelogPage> {
     const cursor = new CursorWriter(this.topicId, "some").write([
       { partition: this.partition, offset },
     ]);
@@ -123,10 +124,10 @@ export class Changelog {
       consistency: "linearizable",
       signal,
     });
-    const [{ nextOffset }] = page.partitions;
+    const [{ nextOffset, highWatermark }] = page.partitions;
     const isLast = isAtEnd(page.partitions[0]);
     if (!isLast) this.#size.fit({ bytes, ms: world.monotonic() - askedAt });
-    return { records: page.records.map(recordOf), nextOffset, isLast };
+    return { records: page.records.map(recordOf), nextOffset, highWatermark, isLast };
   }
 }
 

@@ -25,7 +25,7 @@ import type { Task } from "./task.ts";
 import { claimView, definitionOf, viewRecord } from "./view-row.ts";
 import { withDeadline } from "./waiting.ts";
 
-/** Nothing of the epoch counts; the search for the record at fault goes on. */
+/** Nothing of the epoch counts; the search for a record at fault, if there is one, goes on. */
 export class EpochRefused extends Error {}
 
 interface Parts {
@@ -222,11 +222,15 @@ export class Ownership {
       heard,
     };
     const kept = [...own, jsonRecord(tags.end, end)];
+    const { file, over } = this.#parts;
+    const mayLead = (signal: AbortSignal) => file.mayLead(this.#changelog, signal);
+    if (await withDeadline(this.#task.world, { ms: commitMsMax, signal: over }, mayLead))
+      throw new EpochRefused();
     if ((await this.#task.mayGoOn?.()) === false) this.#task.signal.throwIfAborted();
     let offset = 0;
     for (const commit of commitsOf({ rows: [...rows, ...kept], outputs }))
       offset = await this.#send(commit);
-    this.#parts.file.acknowledged(kept, offset);
+    file.acknowledged(kept, offset);
   }
 
   /** To give up on a node that hangs costs a new fence; the client would wait half a minute. */

@@ -4,7 +4,8 @@
 // file may lag the changelog, and never leads it. So there is nothing to roll back after a crash, and it may be deleted.
 
 import { rmSync, statSync } from "node:fs";
-import { hasCode } from "../../jobs/client-errors.ts";
+import { isJump } from "../../cluster/sole-survivor.ts";
+import { hasCode, unless } from "../../jobs/client-errors.ts";
 import { fromArray, toArray } from "../../dataflow/key-bytes.ts";
 import { restoreRow } from "../../dataflow/state.ts";
 import { SqliteStore } from "../../dataflow/store/sqlite.ts";
@@ -13,7 +14,7 @@ import { Fault, isDamaged } from "../../errors.ts";
 import { openSqlite, type Connection, type SqlValue } from "../../journal/sqlite.ts";
 import { pause, type World } from "../../world.ts";
 import { tags, textOf, type ChangelogRecord, type EpochEnd } from "./changelog-format.ts";
-import type { Changelog } from "./changelog.ts";
+import type { Changelog, ChangelogPage } from "./changelog.ts";
 import type { ViewDefinition } from "./view-row.ts";
 
 interface Reach {
@@ -22,12 +23,16 @@ interface Reach {
   readonly restoredAt?: number | undefined;
   /** Of the first record that is not in it. */
   readonly offset: number;
+  /** Of the last page that was read. Older files lack it. */
+  readonly highWatermark?: number;
   /** When it last reached the changelog's end, or was empty; ms since the Unix epoch. */
   readonly endSeenAt: number;
   /** trustMsOf() at that time: a longer retention brings no tombstone back. Older files lack it. */
   readonly trustMs?: number;
 }
 
+/** No partition is lost and recovered sooner. */
+const quietMsMax = 5_000;
 const writeBehind = { ms: 1_000, rows: 100_000 } as const;
 /** The check of pages holds the thread for about 5 ms a MB, and a member that is silent for 6 s loses its shards. */
 const checkedBytesMax = 128 * 1024 * 1024;
@@ -112,6 +117,16 @@ export class StateFile {
     }
   }
 
+  /** A recovery fences nobody, so an owner that was idle meanwhile would build on lost epochs. Costs a read after a quiet time. */
+  async mayLead(changelog: Changelog, signal: AbortSignal): Promise<boolean> {
+    const reach = this.#reach.get("")!;
+    if (this.#world.now() - reach.endSeenAt < quietMsMax) return false;
+    const page = await changelog
+      .page(this.#world, reach.offset, signal)
+      .catch(unless("offset_out_of_range"));
+    return page === null || hasJumped(reach, page);
+  }
+
   /** The log has taken the store's changes and these records, up to the offset. */
   acknowledged(records: readonly ChangelogRecord[], offset: number): void {
     for (const { key, value } of records) this.#own.set(fromArray(key), value ?? undefined);
@@ -182,12 +197,17 @@ export class StateFile {
     };
     let count = 0;
     const pages = changelog.read(this.#world, reach.offset, signal);
-    for await (const { records, nextOffset, isLast } of pages) {
+    for await (const page of pages) {
+      if (hasJumped(reach, page)) {
+        this.discard();
+        return await this.#readOn(changelog, signal);
+      }
+      const { records, nextOffset, highWatermark, isLast } = page;
       for (const { key, value } of records) {
         if (key[0] === tags.state) restoreRow(this.#store, { key: key.subarray(1), value });
         else if (key[0] !== tags.view) this.#own.set(fromArray(key), value ?? undefined);
       }
-      reach = { ...reach, offset: nextOffset, ...(isLast && sighting()) };
+      reach = { ...reach, offset: nextOffset, highWatermark, ...(isLast && sighting()) };
       this.#reach.set("", reach);
       count += records.length;
       this.writeIfDue();
@@ -195,6 +215,10 @@ export class StateFile {
     return count;
   }
 }
+
+/** Since the log's end was last told, as behind every loss: the file may have rows that the log has not. */
+const hasJumped = ({ offset, highWatermark = 0 }: Reach, page: ChangelogPage): boolean =>
+  offset > 0 && isJump(page.highWatermark - Math.max(offset, highWatermark));
 
 function connect(path: string): Connection {
   const db = openSqlite(path, "rw");
