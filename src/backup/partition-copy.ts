@@ -11,7 +11,7 @@
 import { int64At } from "../bytes/big-endian.ts";
 import { crc32c } from "../bytes/crc32c.ts";
 import { joinBytes } from "../bytes/join.ts";
-import { isJump } from "../cluster/sole-survivor.ts";
+import { isJump } from "../quantities.ts";
 import { faultOf } from "../errors.ts";
 import { committedBatches } from "../mirror/committed-batches.ts";
 import {

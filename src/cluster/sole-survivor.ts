@@ -10,7 +10,6 @@
 
 import {
   entryKinds,
-  offsetsSkipped,
   type EntryPlace,
   type HardState,
   type Journal,
@@ -24,11 +23,6 @@ import { emptyEntry } from "../journal/lost-entries.ts";
 /** How far the lost copies had come is lost with them, and the one that is left may be days behind. So this is nearly all that
  *  one batch can span. */
 export const offsetsPassedOver = 2_000_000_000;
-/** The shortest jump behind any loss: a recovery's, or that behind a disk's lost writes. */
-export const jumpOffsetsMin = Math.min(offsetsPassedOver, offsetsSkipped);
-/** Whether so many offsets without records are a jump, or what is left of one behind the offsets that were lost. Compaction leaves
- *  batches without records too, but none that spans more than a producer has written at once. */
-export const isJump = (offsets: number): boolean => offsets >= jumpOffsetsMin / 2;
 const noopsPerWriteMax = 1_000;
 
 /** The replica takes no part any more: together with others that were left behind it could elect a second leader. What

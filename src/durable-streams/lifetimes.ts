@@ -8,7 +8,7 @@
 
 import type { Fold } from "../broker/folded-log.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
-import { jumpOffsetsMin } from "../cluster/sole-survivor.ts";
+import { jumpOffsetsMin } from "../quantities.ts";
 import { faultOf, granted } from "../errors.ts";
 import { forNobody } from "../leaving.ts";
 import { sharedRun } from "../shared-run.ts";

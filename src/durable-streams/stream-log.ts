@@ -7,7 +7,7 @@
 import type { RecordVerbs } from "../broker/broker.ts";
 import { appendIfEndsAt, appendMs } from "../broker/conditional-append.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
-import { isJump } from "../cluster/sole-survivor.ts";
+import { isJump } from "../quantities.ts";
 import { Fault, faultOf, granted } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { batchBytes, type NewRecord } from "../records/batch-builder.ts";

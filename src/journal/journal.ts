@@ -9,7 +9,13 @@
 
 import type { Durations } from "../durations.ts";
 import type { Slice } from "../bytes/slab.ts";
-import type { LogIndex, Offset, LocalReplicaId, Term } from "../quantities.ts";
+import {
+  jumpOffsetsMin,
+  type LogIndex,
+  type Offset,
+  type LocalReplicaId,
+  type Term,
+} from "../quantities.ts";
 import type { SettledDoubt } from "../records/loss-batch.ts";
 import type { Block } from "./block.ts";
 import type { Cleaned } from "./cleaning/cleaned.ts";
@@ -26,7 +32,7 @@ export const entryKinds = {
 export type EntryKind = (typeof entryKinds)[keyof typeof entryKinds];
 
 /** How far offsets go on behind a loss of unknown size: more than the records of a flat file, however small and well compressed. */
-export const offsetsSkipped = 100_000_000;
+export const offsetsSkipped = jumpOffsetsMin;
 
 /** The same for a log whose end was lost again and again: a loss may have held the jump behind the one before. One batch spans 2^31. */
 export const offsetsBehindLoss = ({ lossesAtEnd }: Pick<ReplicaState, "lossesAtEnd">): number =>

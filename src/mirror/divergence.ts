@@ -7,7 +7,7 @@
 //
 // Promise: compaction and retention raise no alarm. Left to others: changes of owner (tails.ts).
 
-import { isJump } from "../cluster/sole-survivor.ts";
+import { isJump } from "../quantities.ts";
 import { granted } from "../errors.ts";
 import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../records/batch-layout.ts";
 import { isSameRecord, lookInto, readNow, type Fingerprint, type Place } from "./fingerprints.ts";

@@ -98,5 +98,5 @@ test("a node that has seen an append which is then lost does not take its retry 
   demand(site, "it runs again", () => node(1).broker !== null);
   // As at a node without a replica, which runs on while single partitions are recovered.
   const after = Object.assign(new StreamLog(at(1), topic), { known: before.known });
-  expect(site.await(after.append(append)).kind).toBe("written");
+  expect(site.await(after.append(append))?.kind).toBe("written");
 }, 60_000);

@@ -4,7 +4,7 @@
 // file may lag the changelog, and never leads it. So there is nothing to roll back after a crash, and it may be deleted.
 
 import { rmSync, statSync } from "node:fs";
-import { isJump } from "../../cluster/sole-survivor.ts";
+import { isJump } from "../../quantities.ts";
 import { hasCode, unless } from "../../jobs/client-errors.ts";
 import { fromArray, toArray } from "../../dataflow/key-bytes.ts";
 import { restoreRow } from "../../dataflow/state.ts";
