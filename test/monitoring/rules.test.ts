@@ -37,6 +37,19 @@ test("a group whose coordinator moves every minute is still found behind", () =>
   expect(last).toMatchObject({ verdict: "holds", seconds: 145 });
 });
 
+test("damage that a node meets as it starts again counts, for an hour", () => {
+  const evaluation = new Evaluation(rules);
+  const met = { name: "rivulet_journal_damaged_rows_met_total", labels: { instance: "n1" } };
+  const verdictAt = (at: number, ...values: number[]) =>
+    evaluation.step(
+      values.map((value) => ({ ...met, value })),
+      at,
+    )[0]?.verdict;
+  verdictAt(0, 0);
+  expect(verdictAt(5)).toBeUndefined();
+  expect([10, 15, 3_605].map((at) => verdictAt(at, 1))).toEqual(["holds", "holds", "clear"]);
+});
+
 test("every rule fires in some case, and reads only metrics that there are", () => {
   const fired = [...ruleCases, ...prometheusCases].flatMap(({ fires }) => fires.map(([of]) => of));
   expect(rules.map(({ name }) => name).filter((name) => !fired.includes(name))).toEqual([]);

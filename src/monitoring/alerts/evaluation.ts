@@ -50,7 +50,7 @@ export class Evaluation {
   readonly #rules: readonly Rule[];
   /** By metric: how far back some rule looks. */
   readonly #keptSeconds: ReadonlyMap<string, number>;
-  #series = new Map<string, readonly Point[]>();
+  readonly #series = new Map<string, { readonly name: string; readonly points: Point[] }>();
   /** By key: the last verdict that was known, since when it was the same, and when it was last given. */
   readonly #streaks = new Map<string, { verdict: Verdict; since: number; at: number }>();
 
@@ -61,7 +61,7 @@ export class Evaluation {
 
   /** `samples`: each with the label `instance`. `at`: monotonic seconds. */
   step(samples: readonly Sample[], at: number): readonly Finding[] {
-    this.#series = new Map(samples.map((sample) => this.#withPoint(sample, at)));
+    this.#note(samples, at);
     const byName = Map.groupBy(samples, ({ name }) => name);
     const found = this.#rules.flatMap((rule) => {
       const all = (byName.get(rule.term.metrics[0]) ?? []).map((one) => this.#judge(rule, one));
@@ -80,16 +80,23 @@ export class Evaluation {
     });
   }
 
-  #withPoint({ name, labels, value }: Sample, at: number): [string, readonly Point[]] {
-    const key = seriesKey(name, labels);
-    const from = at - (this.#keptSeconds.get(name) ?? 0);
-    const kept = this.#series.get(key)?.filter((point) => point.at >= from) ?? [];
-    return [key, [...kept, { at, value }]];
+  /** A series outlasts rounds without a sample: else what a node counts as it starts again would be no increase. */
+  #note(samples: readonly Sample[], at: number): void {
+    for (const { name, labels, value } of samples) {
+      const key = seriesKey(name, labels);
+      if (!this.#series.has(key)) this.#series.set(key, { name, points: [] });
+      this.#series.get(key)!.points.push({ at, value });
+    }
+    for (const [key, { name, points }] of this.#series) {
+      const from = at - (this.#keptSeconds.get(name) ?? 0);
+      while (points.length > 0 && points[0].at < from) points.shift();
+      if (points.length === 0) this.#series.delete(key);
+    }
   }
 
   #judge(rule: Rule, { labels }: Sample): Judged {
     const pointsWith = (own: Labels): PointsOf => {
-      return (metric) => this.#series.get(seriesKey(metric, own)) ?? [];
+      return (metric) => this.#series.get(seriesKey(metric, own))?.points ?? [];
     };
     const ofNode = pointsWith({ instance: labels["instance"] });
     const isSilenced = rule.unless?.some((metric) => (ofNode(metric).at(-1)?.value ?? 0) > 0);
