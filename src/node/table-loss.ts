@@ -117,10 +117,13 @@ class StreamsLeft extends CatalogTable {
     return [...changes, rows.seed(Buffer.from(world.randomBytes(32)).toString("base64url"))];
   }
 
-  /** Else it would read the next stream of that path. */
-  #hasSource({ fork }: Stream): boolean {
+  /** Else it would read the next stream of that path. An old row that is back may close a circle. */
+  #hasSource({ fork }: Stream, stepsLeft = this.streams.size): boolean {
     const source = fork && this.streams.get(fork.source);
-    return source === null || (source !== undefined && this.#hasSource(source));
+    return (
+      source === null ||
+      (source !== undefined && stepsLeft > 0 && this.#hasSource(source, stepsLeft - 1))
+    );
   }
 
   #isRead({ path, state }: Stream): boolean {

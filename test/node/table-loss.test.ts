@@ -240,6 +240,15 @@ test.each([
   expect(table.precautions({ ...systemWorld, now: () => 5 })).toMatchObject([wanted]);
 });
 
+test("an old row that comes back may make two streams each other's fork: both go", () => {
+  const table = tables["__durable_streams"]!();
+  for (const [offset, [path, source]] of ["ab", "ba"].entries()) {
+    const value = JSON.stringify({ ...expired, path, fork: { source } });
+    table.apply({ key: `stream/${path}`, value, offset });
+  }
+  expect(table.precautions(systemWorld)).toMatchObject([{ value: null }, { value: null }]);
+});
+
 test("a table that moves is not given up: the replica that leaves may have its rows", () => {
   const areSole = [[], [{ nodeId: 2 }]].map((removing) =>
     isSoleTable({
