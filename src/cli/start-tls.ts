@@ -4,6 +4,7 @@
 
 import { isIP } from "node:net";
 import { hostname, networkInterfaces } from "node:os";
+import { domainToASCII } from "node:url";
 import { addressText, isWildcard, parseAddress } from "../address.ts";
 import { ClusterTls } from "../node/cluster-tls.ts";
 import { authorityFile, readOrNull } from "../node/data-folder.ts";
@@ -167,9 +168,10 @@ function fingerprintIn(dir: string, pem: string): string {
 }
 
 /** Every name under which a client or a peer may call this node. */
-function namesOf(options: Options): readonly string[] {
+export function namesOf(options: Options): readonly string[] {
   const { http, kafka, kafkaAdvertise, kafkaGateway, peer, advertisePeer, advertiseHttp } = options;
-  const given = [http, kafka, kafkaAdvertise, kafkaGateway, peer, advertisePeer].flatMap(
+  const ports = [http, kafka, options.registry, options.connect, options.ksql, options.s2];
+  const given = [...ports, kafkaAdvertise, kafkaGateway, peer, advertisePeer].flatMap(
     (text) => parseAddress(text ?? "")?.host ?? [],
   );
   const advertised = advertiseHttp === null ? [] : [new URL(advertiseHttp).hostname];
@@ -184,7 +186,9 @@ function namesOf(options: Options): readonly string[] {
     "::1",
   ];
   const names = all.map((name) => name.toLowerCase().replace(/^\[(.*)\]$/, "$1"));
-  return [...new Set(names)].filter((name) => !isWildcard(name));
+  // A certificate's names are ASCII. For an empty one, as behind a last comma, Java reads none of the others.
+  const ascii = names.map((name) => (/\P{ASCII}/u.test(name) ? domainToASCII(name) : name));
+  return [...new Set(ascii)].filter((name) => name !== "" && !isWildcard(name));
 }
 
 /** Those that another machine may reach, IPv4 first. */

@@ -9,6 +9,8 @@ import { newNodeKey } from "../../src/node-key.ts";
 import { AuthorityHandover } from "../../src/node/authority-handover.ts";
 import { ClusterTls } from "../../src/node/cluster-tls.ts";
 import { silentLog as log } from "../../src/node/logs.ts";
+import { namesOf } from "../../src/cli/start-tls.ts";
+import { readOptions } from "../../src/options/values.ts";
 import { fingerprintOf, hasNames, validityOf } from "../../src/tls/certificate.ts";
 import { invitationRefusal, invitationSecret } from "../../src/tls/invitation.ts";
 import { fetchAuthority } from "../../src/tls/trust.ts";
@@ -189,3 +191,11 @@ test("asking for the authority ends when a server switches protocols", async () 
   const asked = fetchAuthority(`https://127.0.0.1:${server.port}`, "").catch(String);
   expect(await asked).toContain("it switches protocols");
 }, 20_000);
+
+test("a certificate names the host of every port, and nothing that clients cannot parse", () => {
+  const env = { RIVULET_HOST: "bücher.example,", RIVULET_REGISTRY: "r:1", RIVULET_S2: "s:2" };
+  const read = readOptions(["hosts", "registry", "s2"], { env, flags: [], file: [] });
+  expect(read.ok && namesOf(read.options).join(" ")).toBe(
+    "xn--bcher-kva.example 127.0.0.1 r s localhost ::1",
+  );
+});
