@@ -63,10 +63,15 @@ function flagsOf({ flag }: Option, flags: readonly GivenFlag[]): readonly Given[
 }
 
 /** An empty variable is as good as none. */
-function variableOf({ env: name, kind }: Option, env: OptionSources["env"]): readonly Given[] {
+function variableOf(
+  { env: name, kind, layered }: Option,
+  env: OptionSources["env"],
+): readonly Given[] {
   const text = name === null ? undefined : env[name];
   if (name === null || text === undefined || text === "") return [];
-  const values = kind === "list" ? text.split(",").map((part) => part.trim()) : [text];
+  // Only before the next NAME=, for a setting may be a list itself: compact,delete.
+  const comma = layered === true ? /,(?=[^,]*=)/ : ",";
+  const values = kind === "list" ? text.split(comma).map((part) => part.trim()) : [text];
   return [{ origin: name, values }];
 }
 
@@ -163,9 +168,13 @@ function parseDuration(option: Option, text: string): number | ParseFault {
   const min = option.min ?? 0;
   const max = option.max ?? Number.MAX_SAFE_INTEGER;
   if (value >= min && value <= max) return value;
-  return {
-    wrong: `must be a time such as 500ms, 10s or 2m, from ${min} ms to ${max / 1_000} s, got "${text}"`,
-  };
+  const bounds = option.max === undefined ? "" : ` from ${timeText(min)} to ${timeText(max)},`;
+  return { wrong: `must be a time such as 500ms, 10s, 2m, 1h or 7d,${bounds} got "${text}"` };
+}
+
+function timeText(ms: number): string {
+  const [unit, each] = Object.entries(msOfUnit).findLast(([, size]) => ms % size === 0)!;
+  return `${ms / each}${unit}`;
 }
 
 /** Places of a list that may be parted by commas, each one of the choices. */

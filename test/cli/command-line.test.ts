@@ -48,6 +48,16 @@ describe("options come from one table:", () => {
     expect(options("start", { RIVULET_CONFIG: "a=1, b=2" }).config).toEqual(["a=1", "b=2"]);
   });
 
+  test("a setting in a variable keeps the commas of its value", () => {
+    const env = { RIVULET_CONFIG: "a=compact,delete,b=2" };
+    expect(options("start", env).config).toEqual(["a=compact,delete", "b=2"]);
+  });
+
+  test("a wrong time is told its bounds as they are typed", async () => {
+    expect((await runLine("keys add a --ttl 1y")).err).toContain("from 1s to 36500d, got");
+    expect((await runLine("backup b --keep 4w")).err).toContain("or 7d, got");
+  });
+
   test("a wrong variable is named", async () => {
     const { code, err } = await runLine("start", { env: { RIVULET_LOG_LEVEL: "loud" } });
     expect(err).toContain("RIVULET_LOG_LEVEL must be one of");
