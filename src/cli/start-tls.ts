@@ -186,7 +186,7 @@ export function namesOf(options: Options): readonly string[] {
     "::1",
   ];
   const names = all.map((name) => name.toLowerCase().replace(/^\[(.*)\]$/, "$1"));
-  // A certificate's names are ASCII. For an empty one, as behind a last comma, Java reads none of the others.
+  // A certificate's names are ASCII. An empty one, as behind a last comma, makes hasNames() throw.
   const ascii = names.map((name) => (/\P{ASCII}/u.test(name) ? domainToASCII(name) : name));
   return [...new Set(ascii)].filter((name) => name !== "" && !isWildcard(name));
 }
