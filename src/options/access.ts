@@ -1,23 +1,19 @@
 // Options about credentials, API keys and ACLs: rows of the one table (table.ts).
 
 import { actions } from "../authorize.ts";
-import { flag, type Option } from "./option.ts";
+import { flag, type Row } from "./option.ts";
 
-const text = { env: null, kind: "text", default: null } as const;
-const list = { env: null, kind: "list", default: null } as const;
 const yearMs = 365 * 24 * 3_600_000;
 
 export const accessOptions = {
   tokenFile: {
-    ...text,
     flag: "token-file",
     env: "RIVULET_TOKEN_FILE",
     unit: "FILE",
     why: "Holds an API key or a token. Without it: the variable RIVULET_TOKEN, else local.key in the node's data folder",
   },
-  description: { ...text, flag: "description", unit: "TEXT", why: "What the key is for" },
+  description: { flag: "description", unit: "TEXT", why: "What the key is for" },
   ttlMs: {
-    ...text,
     flag: "ttl",
     kind: "duration",
     min: 1_000,
@@ -26,7 +22,6 @@ export const accessOptions = {
     why: "How long the key works, such as 90d; without it, until it is revoked",
   },
   graceMs: {
-    ...text,
     flag: "grace",
     kind: "duration",
     default: "1h",
@@ -36,32 +31,37 @@ export const accessOptions = {
     why: "How long the old key still works",
   },
   allow: {
-    ...list,
     flag: "allow",
+    kind: "list",
     choices: [...actions, "all"],
     unit: "OPERATIONS",
     why: "What is allowed, separated by commas",
   },
   deny: {
-    ...list,
     flag: "deny",
+    kind: "list",
     choices: [...actions, "all"],
     unit: "OPERATIONS",
     why: "What is denied, whatever other ACLs allow",
   },
   aclTopics: {
-    ...list,
     flag: "topic",
+    kind: "list",
     unit: "PATTERN",
     why: "A topic's name, a prefix and *, or * for all",
   },
-  aclGroups: { ...list, flag: "group", unit: "PATTERN", why: "Consumer groups, as in --topic" },
+  aclGroups: {
+    flag: "group",
+    kind: "list",
+    unit: "PATTERN",
+    why: "Consumer groups, as in --topic",
+  },
   aclTransactionalIds: {
-    ...list,
     flag: "transactional-id",
+    kind: "list",
     unit: "PATTERN",
     why: "Transactional ids, as in --topic",
   },
   aclCluster: flag("cluster", "The cluster itself"),
-  aclHost: { ...text, flag: "from-host", unit: "IP", why: "Only for callers at this address" },
-} as const satisfies Record<string, Option>;
+  aclHost: { flag: "from-host", unit: "IP", why: "Only for callers at this address" },
+} as const satisfies Record<string, Row>;

@@ -1,6 +1,6 @@
 // Options about backups and restores: rows of the one table (table.ts).
 
-import { flag, text, type Option } from "./option.ts";
+import { flag, text, type Row } from "./option.ts";
 
 export const backupOptions = {
   backupTopics: {
@@ -56,4 +56,4 @@ export const backupOptions = {
     "yes",
     "Take the ACLs, quotas and credentials without asking; --dry-run shows them",
   ),
-} as const satisfies Record<string, Option>;
+} as const satisfies Record<string, Row>;

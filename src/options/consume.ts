@@ -1,13 +1,11 @@
 // Options that choose the records of `rivulet consume`: rows of the one table (table.ts).
 
-import { flag, text, type Option } from "./option.ts";
+import { flag, text, type Row } from "./option.ts";
 
 export const consumeOptions = {
   last: {
     flag: "last",
-    env: null,
     kind: "integer",
-    default: null,
     min: 0,
     max: 1_000_000,
     unit: "N",
@@ -15,9 +13,7 @@ export const consumeOptions = {
   },
   max: {
     flag: "max",
-    env: null,
     kind: "integer",
-    default: null,
     min: 1,
     max: Number.MAX_SAFE_INTEGER,
     unit: "N",
@@ -38,4 +34,4 @@ export const consumeOptions = {
     "FILTER",
     "Only records that match, chosen at the node: text, field:value, field>number, key:prefix*, -term",
   ),
-} as const satisfies Record<string, Option>;
+} as const satisfies Record<string, Row>;

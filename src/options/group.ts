@@ -1,6 +1,6 @@
 // Options of the commands about consumer groups: rows of the one table (table.ts).
 
-import { flag, text, type Option } from "./option.ts";
+import { flag, text, type Row } from "./option.ts";
 
 export const groupOptions = {
   group: text(
@@ -14,4 +14,4 @@ export const groupOptions = {
     "earliest, latest, an offset, +N or -N offsets from where the group stands, or a time as RFC 3339",
   ),
   dryRun: flag("dry-run", "Show what would change, and change nothing"),
-} as const satisfies Record<string, Option>;
+} as const satisfies Record<string, Row>;

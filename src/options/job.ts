@@ -1,14 +1,11 @@
 // Options of what a node runs for its users (connectors, apps, queries): rows of the one table (table.ts).
 
-import type { Option } from "./option.ts";
-
-const folder = { kind: "text", default: null, unit: "DIR" } as const;
+import type { Row } from "./option.ts";
 
 export const jobOptions = {
   connect: {
     flag: "connect",
     env: "RIVULET_CONNECT",
-    kind: "text",
     default: "off",
     form: "addressOrOff",
     unit: "HOST:PORT",
@@ -17,7 +14,6 @@ export const jobOptions = {
   ksql: {
     flag: "ksql",
     env: "RIVULET_KSQL",
-    kind: "text",
     default: "off",
     form: "addressOrOff",
     unit: "HOST:PORT",
@@ -26,35 +22,33 @@ export const jobOptions = {
   s2: {
     flag: "s2",
     env: "RIVULET_S2",
-    kind: "text",
     default: "off",
     form: "addressOrOff",
     unit: "HOST:PORT",
     why: "A port of its own for S2's API, on Bun with the HTTP/2 that its SDKs' sessions need; over HTTP/1.1 it is always at /compat/s2 too",
   },
   plugins: {
-    ...folder,
     flag: "plugins",
     env: "RIVULET_PLUGINS",
+    unit: "DIR",
     why: "A folder with connectors, transforms and (in functions/) SQL functions of your own, the same on every node",
   },
   secrets: {
-    ...folder,
     flag: "secrets",
     env: "RIVULET_SECRETS",
+    unit: "DIR",
     why: "A folder with the files that a connector's settings may name, and seal.key for its passwords, the keys of mirrors and the secrets of subscriptions and webhooks",
   },
   files: {
-    ...folder,
     flag: "files",
     env: "RIVULET_FILES",
+    unit: "DIR",
     why: "The one folder in which connectors may read and write files",
   },
   allowPrivate: {
     flag: "allow-private",
     env: "RIVULET_ALLOW_PRIVATE",
     kind: "list",
-    default: null,
     unit: "HOST",
     why: "A name, address or network that HTTP, S3 and search connectors may call though it is not public",
   },
@@ -76,6 +70,6 @@ export const jobOptions = {
     unit: "MB",
     why: "The process that runs connectors, apps and queries is started anew when it takes more",
   },
-} as const satisfies Record<string, Option>;
+} as const satisfies Record<string, Row>;
 
 export const jobOptionNames = Object.keys(jobOptions) as (keyof typeof jobOptions)[];

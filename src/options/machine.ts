@@ -1,21 +1,17 @@
 // Options that say where a node stands, and what lies on it: rows of the one table (table.ts).
 
-import { flag, text, type Option } from "./option.ts";
+import { flag, text, type Row } from "./option.ts";
 
 export const machineOptions = {
   region: {
     flag: "region",
     env: "RIVULET_REGION",
-    kind: "text",
-    default: null,
     unit: "NAME",
     why: "The node's region, e.g. eu, or eu/a with a zone; the default is FLY_REGION",
   },
   machine: {
     flag: "machine",
     env: "RIVULET_MACHINE",
-    kind: "text",
-    default: null,
     unit: "NAME",
     why: "The same for nodes of one host, which then never share a partition; the default is a machine of its own",
   },
@@ -33,7 +29,6 @@ export const machineOptions = {
     flag: "replace",
     env: "RIVULET_REPLACE",
     kind: "integer",
-    default: null,
     min: 1,
     max: Number.MAX_SAFE_INTEGER,
     unit: "NODE",
@@ -47,4 +42,4 @@ export const machineOptions = {
   forRestart: flag("for-restart", "Give away the leaderships only"),
   pause: flag("pause", "Move nothing for the balance until --resume"),
   resume: flag("resume", "End a --pause"),
-} as const satisfies Record<string, Option>;
+} as const satisfies Record<string, Row>;

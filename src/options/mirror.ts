@@ -1,6 +1,6 @@
 // Options about mirrors: rows of the one table (table.ts).
 
-import { flag, text, type Option } from "./option.ts";
+import { flag, text, type Row } from "./option.ts";
 
 export const mirrorOptions = {
   mirrorFrom: text("from", "URL", "A node of the source, or several parted by commas"),
@@ -19,4 +19,4 @@ export const mirrorOptions = {
     "Holds an API key of this cluster, which the source gets and keeps",
   ),
   backCa: text("back-ca", "FILE|sha256:HEX", "This cluster's authority; the default is --ca"),
-} as const satisfies Record<string, Option>;
+} as const satisfies Record<string, Row>;

@@ -27,10 +27,21 @@ export interface Option {
   readonly why: string;
 }
 
+const unlessSaid = { env: null, kind: "text", default: null } as const;
+
+/** An option as it is written down: without what most have in common. */
+export type Row = Partial<Option> & Omit<Option, keyof typeof unlessSaid>;
+
+export function withDefaults<const Rows extends Record<string, Row>>(rows: Rows) {
+  const whole = Object.entries(rows).map(([name, row]) => [name, { ...unlessSaid, ...row }]);
+  return Object.fromEntries(whole) as {
+    readonly [Name in keyof Rows]: Rows[Name] & Omit<typeof unlessSaid, keyof Rows[Name]>;
+  };
+}
+
 /** One command's option that takes any text and has no default. */
-export const text = (flag: string, unit: string, why: string) =>
-  ({ flag, env: null, kind: "text", default: null, unit, why }) as const;
+export const text = (flag: string, unit: string, why: string) => ({ flag, unit, why });
 
 /** One command's option that takes no value. */
 export const flag = (name: string, why: string) =>
-  ({ flag: name, env: null, kind: "flag", default: false, unit: "", why }) as const;
+  ({ flag: name, kind: "flag", default: false, unit: "", why }) as const;

@@ -1,6 +1,6 @@
 // Options about leases and subscriptions: rows of the one table (table.ts).
 
-import { flag, text, type Option } from "./option.ts";
+import { flag, text, type Row } from "./option.ts";
 
 const count = (flag: string, max: number, why: string) =>
   ({ ...text(flag, "N", why), kind: "integer", min: 1, max }) as const;
@@ -12,7 +12,6 @@ export const pushOptions = {
     flag: "push-allow",
     env: "RIVULET_PUSH_ALLOW",
     kind: "list",
-    default: null,
     unit: "HOST",
     why: "A name, address or network that subscriptions may push to though it is not public, such as 127.0.0.1",
   },
@@ -37,4 +36,4 @@ export const pushOptions = {
   deadLetterTopic: text("dead-letter-topic", "TOPIC", "Where records go that are given up"),
   pushFields: text("fields", "PATHS", "Only these members of JSON values, like id,address.city"),
   keepSecret: time("keep", "How long the secret before it signs too; default 1d"),
-} as const satisfies Record<string, Option>;
+} as const satisfies Record<string, Row>;

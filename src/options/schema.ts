@@ -1,16 +1,13 @@
 // Options of `rivulet schema`, and those of produce and consume about schemas: rows of the one table (table.ts).
 
-import { flag, type Option } from "./option.ts";
+import { flag, type Row } from "./option.ts";
 
-const text = { env: null, kind: "text", default: null } as const;
-const list = { ...text, kind: "list" } as const;
-const number = { ...text, kind: "integer", min: 1, max: 2 ** 31 - 1, unit: "N" } as const;
+const number = { kind: "integer", min: 1, max: 2 ** 31 - 1, unit: "N" } as const;
 
 export const schemaOptions = {
   schemaVersion: { ...number, flag: "version", why: "That version of the subject" },
   schemaId: { ...number, flag: "id", why: "The schema with this id" },
   schemaType: {
-    ...text,
     kind: "choice",
     default: "auto",
     choices: ["auto", "avro", "protobuf", "json"],
@@ -19,8 +16,8 @@ export const schemaOptions = {
     why: "The schema's format; auto: what its file's name or its text shows",
   },
   references: {
-    ...list,
     flag: "reference",
+    kind: "list",
     unit: "NAME=SUBJECT",
     why: "A schema that this one imports under NAME: the latest version, or SUBJECT@VERSION",
   },
@@ -31,50 +28,37 @@ export const schemaOptions = {
     "Remove what is soft-deleted for good: its records can no longer be decoded",
   ),
   compatibility: {
-    ...text,
     flag: "compatibility",
     unit: "LEVEL",
     why: "NONE, or BACKWARD, FORWARD or FULL, each also with _TRANSITIVE",
   },
   schemaSettings: {
-    ...list,
     flag: "set",
+    kind: "list",
     unit: "NAME=VALUE",
     why: "Another setting, such as compatibilityPolicy=LENIENT",
   },
-  schemaMode: {
-    ...text,
-    flag: "to",
-    unit: "MODE",
-    why: "READWRITE, READONLY, READONLY_OVERRIDE or IMPORT",
-  },
+  schemaMode: { flag: "to", unit: "MODE", why: "READWRITE, READONLY, READONLY_OVERRIDE or IMPORT" },
   forceMode: flag("force", "IMPORT although there are schemas"),
   inherit: flag("inherit", "Remove what is set here, so that the default holds"),
   otherRegistry: {
-    ...text,
     form: "url",
     flag: "source",
     unit: "URL",
     why: "Another registry to read instead of the node's",
   },
-  typeName: {
-    ...text,
-    flag: "name",
-    unit: "NAME",
-    why: "The type's name; without it, the subject's",
-  },
+  typeName: { flag: "name", unit: "NAME", why: "The type's name; without it, the subject's" },
   release: flag("release", "The other way: let another registry write, and only read here"),
   schemaFile: {
-    ...text,
     flag: "schema",
     unit: "FILE",
     why: "Register this schema for the topic's values, and encode each line's JSON by it",
   },
   decode: flag("decode", "Give Avro, Protobuf and JSON Schema records as JSON"),
   properties: {
-    ...list,
     flag: "property",
+    kind: "list",
     unit: "NAME=VALUE",
     why: "As in kafka-avro-console-producer and -consumer: value.schema, parse.key, print.key, ...",
   },
-} as const satisfies Record<string, Option>;
+} as const satisfies Record<string, Row>;

@@ -14,9 +14,8 @@ import { jobOptions } from "./job.ts";
 import { machineOptions } from "./machine.ts";
 import { mirrorOptions } from "./mirror.ts";
 import { monitoringOptions } from "./monitoring.ts";
-import { flag, text, type Option } from "./option.ts";
+import { flag, text, withDefaults, type Option } from "./option.ts";
 import { pushOptions } from "./push.ts";
-import { registryOptions } from "./registry.ts";
 import { schemaOptions } from "./schema.ts";
 import { sqlOptions } from "./sql.ts";
 import { tlsOptions } from "./tls.ts";
@@ -25,11 +24,10 @@ import { upgradeOptions } from "./upgrade.ts";
 import { userOptions } from "./user.ts";
 
 /** Every option of every command, in the order of --help. */
-export const optionTable = {
+export const optionTable = withDefaults({
   data: {
     flag: "data",
     env: "RIVULET_DATA",
-    kind: "text",
     default: "./rivulet-data",
     unit: "DIR",
     why: "The folder that holds everything the node keeps; start makes it",
@@ -37,7 +35,6 @@ export const optionTable = {
   http: {
     flag: "http",
     env: "RIVULET_HTTP",
-    kind: "text",
     default: "127.0.0.1:7480",
     form: "address",
     unit: "HOST:PORT",
@@ -46,7 +43,6 @@ export const optionTable = {
   kafka: {
     flag: "kafka",
     env: "RIVULET_KAFKA",
-    kind: "text",
     default: "127.0.0.1:9092",
     form: "addressOrOff",
     unit: "HOST:PORT",
@@ -55,8 +51,6 @@ export const optionTable = {
   kafkaAdvertise: {
     flag: "kafka-advertise",
     env: "RIVULET_KAFKA_ADVERTISE",
-    kind: "text",
-    default: null,
     form: "address",
     unit: "HOST:PORT",
     why: "Where Kafka's clients are told to find this node; the default is the address that the client connected to",
@@ -64,19 +58,23 @@ export const optionTable = {
   kafkaGateway: {
     flag: "kafka-gateway",
     env: "RIVULET_KAFKA_GATEWAY",
-    kind: "text",
-    default: null,
     form: "address",
     unit: "HOST:PORT",
     why: "One address for Kafka's clients in front of all nodes: a load balancer, tunnel or NAT; any node then serves all",
   },
-  ...registryOptions,
+  registry: {
+    flag: "registry",
+    env: "RIVULET_REGISTRY",
+    default: "127.0.0.1:8081",
+    form: "addressOrOff",
+    unit: "HOST:PORT",
+    why: "The schema registry's own port, or off; it is always at /compat/registry too. If the default port is taken, the next free one is used and kept",
+  },
   ...tlsOptions,
   hosts: {
     flag: "host",
     env: "RIVULET_HOST",
     kind: "list",
-    default: null,
     unit: "NAME",
     why: "A name or address of this node: accepted as Host, and put into the certificate of --secure; may be given more than once",
   },
@@ -84,15 +82,12 @@ export const optionTable = {
     flag: "cors-origin",
     env: "RIVULET_CORS_ORIGIN",
     kind: "list",
-    default: null,
     unit: "ORIGIN",
     why: "An origin whose web pages may call this node ('*': all, to read public topics); may be given more than once",
   },
   peer: {
     flag: "peer",
     env: "RIVULET_PEER",
-    kind: "text",
-    default: null,
     form: "address",
     unit: "HOST:PORT",
     why: "Where the other nodes of a cluster reach this one; without it the node is alone",
@@ -101,7 +96,6 @@ export const optionTable = {
     flag: "join",
     env: "RIVULET_JOIN",
     kind: "list",
-    default: null,
     form: "nodeUrl",
     unit: "URL",
     why: "A node of the cluster to join at the first start; may be given more than once",
@@ -109,8 +103,6 @@ export const optionTable = {
   advertiseHttp: {
     flag: "advertise-http",
     env: "RIVULET_ADVERTISE_HTTP",
-    kind: "text",
-    default: null,
     form: "nodeUrl",
     unit: "URL",
     why: "Where clients reach this node's HTTP door; the default is --http where others can reach that",
@@ -118,8 +110,6 @@ export const optionTable = {
   advertisePeer: {
     flag: "advertise-peer",
     env: "RIVULET_ADVERTISE_PEER",
-    kind: "text",
-    default: null,
     form: "address",
     unit: "HOST:PORT",
     why: "Where the other nodes reach this one; the default is --peer, needed when that is 0.0.0.0 or [::]",
@@ -128,8 +118,6 @@ export const optionTable = {
   clusterSecret: {
     flag: "cluster-secret",
     env: "RIVULET_CLUSTER_SECRET",
-    kind: "text",
-    default: null,
     secret: true,
     unit: "TEXT",
     why: "The secret that lets a node join, 16 characters or more",
@@ -137,32 +125,24 @@ export const optionTable = {
   clusterSecretFile: {
     flag: "cluster-secret-file",
     env: "RIVULET_CLUSTER_SECRET_FILE",
-    kind: "text",
-    default: null,
     unit: "FILE",
     why: "A file that holds the cluster's secret",
   },
   peerTlsCert: {
     flag: "peer-tls-cert",
     env: "RIVULET_PEER_TLS_CERT",
-    kind: "text",
-    default: null,
     unit: "FILE",
     why: "TLS between nodes: this node's certificate (PEM), used as server and as client",
   },
   peerTlsKey: {
     flag: "peer-tls-key",
     env: "RIVULET_PEER_TLS_KEY",
-    kind: "text",
-    default: null,
     unit: "FILE",
     why: "TLS between nodes: the key of that certificate (PEM)",
   },
   peerTlsCa: {
     flag: "peer-tls-ca",
     env: "RIVULET_PEER_TLS_CA",
-    kind: "text",
-    default: null,
     unit: "FILE",
     why: "TLS between nodes: the authority (PEM) that must have signed every node's certificate",
   },
@@ -180,15 +160,12 @@ export const optionTable = {
     env: "RIVULET_CONFIG",
     kind: "list",
     layered: true,
-    default: null,
     unit: "NAME=VALUE",
     why: "A broker setting under Kafka's name, e.g. num.partitions=3; may be given more than once",
   },
   configFile: {
     flag: "config-file",
     env: "RIVULET_CONFIG_FILE",
-    kind: "text",
-    default: null,
     unit: "FILE",
     why: "A TOML file with options under their flags' names; a flag or a variable wins over it",
   },
@@ -223,16 +200,13 @@ export const optionTable = {
   url: {
     flag: "url",
     env: "RIVULET_URL",
-    kind: "text",
     default: "http://127.0.0.1:7480",
     unit: "URL",
     why: "The node's URL, or several separated by commas for failover",
   },
   partitions: {
     flag: "partitions",
-    env: null,
     kind: "integer",
-    default: null,
     min: 1,
     max: 10_000,
     unit: "N",
@@ -240,9 +214,7 @@ export const optionTable = {
   },
   replicationFactor: {
     flag: "replication-factor",
-    env: null,
     kind: "integer",
-    default: null,
     min: 1,
     max: 32_767,
     unit: "N",
@@ -250,17 +222,13 @@ export const optionTable = {
   },
   set: {
     flag: "set",
-    env: null,
     kind: "list",
-    default: null,
     unit: "NAME=VALUE",
     why: "A setting of the topic, group or connector, e.g. retention.ms=3600000; may be given more than once",
   },
   reset: {
     flag: "reset",
-    env: null,
     kind: "list",
-    default: null,
     unit: "NAME",
     why: "A config that goes back to its default; may be given more than once",
   },
@@ -268,9 +236,7 @@ export const optionTable = {
   internal: flag("internal", "Show the topics that Rivulet keeps for itself too"),
   partition: {
     flag: "partition",
-    env: null,
     kind: "integer",
-    default: null,
     min: 0,
     max: 9_999,
     unit: "N",
@@ -296,7 +262,6 @@ export const optionTable = {
   noOpen: flag("no-open", "Do not open the console in a browser"),
   printAs: {
     flag: "format",
-    env: null,
     kind: "choice",
     choices: ["value", "json", "kv"],
     default: "value",
@@ -305,7 +270,6 @@ export const optionTable = {
   },
   readAs: {
     flag: "format",
-    env: null,
     kind: "choice",
     choices: ["value", "json"],
     default: "value",
@@ -332,7 +296,6 @@ export const optionTable = {
     flag: "tier",
     env: "RIVULET_TIER",
     kind: "list",
-    default: null,
     unit: "[REGION=]URL",
     why: "s3://BUCKET/PREFIX for the older records of topics with remote.storage.enable",
   },
@@ -349,7 +312,6 @@ export const optionTable = {
   ),
   durationMs: {
     flag: "duration",
-    env: null,
     kind: "duration",
     default: "10s",
     min: 100,
@@ -359,7 +321,6 @@ export const optionTable = {
   },
   recordBytes: {
     flag: "record-bytes",
-    env: null,
     kind: "integer",
     default: 200,
     min: 1,
@@ -369,7 +330,6 @@ export const optionTable = {
   },
   batch: {
     flag: "batch",
-    env: null,
     kind: "integer",
     default: 1,
     min: 1,
@@ -379,7 +339,6 @@ export const optionTable = {
   },
   inFlight: {
     flag: "in-flight",
-    env: null,
     kind: "integer",
     default: 64,
     min: 1,
@@ -389,16 +348,14 @@ export const optionTable = {
   },
   only: {
     flag: "only",
-    env: null,
     kind: "list",
     choices: ["write", "read", "tail"],
-    default: null,
     unit: "PART,...",
     why: "Measure only these: write, read, tail; the default is all three",
   },
   yes: flag("yes", "Confirm acting on another machine, an existing topic or a running node"),
   json: flag("json", "Answer in JSON on standard output"),
-} as const satisfies Record<string, Option>;
+});
 
 export type OptionName = keyof typeof optionTable;
 

@@ -1,6 +1,6 @@
 // The options that say who reaches a node and how: rows of the one table (table.ts).
 
-import type { Option } from "./option.ts";
+import type { Row } from "./option.ts";
 
 export const tlsOptions = {
   secure: {
@@ -32,7 +32,6 @@ export const tlsOptions = {
     flag: "auth-stale-max",
     env: "RIVULET_AUTH_STALE_MAX",
     kind: "duration",
-    default: null,
     min: 5_000,
     max: 604_800_000,
     unit: "TIME",
@@ -49,24 +48,18 @@ export const tlsOptions = {
   tlsCert: {
     flag: "tls-cert",
     env: "RIVULET_TLS_CERT",
-    kind: "text",
-    default: null,
     unit: "FILE",
     why: "Your own certificate (PEM, intermediates behind it) for HTTP and Kafka; read again when it changes",
   },
   tlsKey: {
     flag: "tls-key",
     env: "RIVULET_TLS_KEY",
-    kind: "text",
-    default: null,
     unit: "FILE",
     why: "The key of that certificate (PEM)",
   },
   clientCa: {
     flag: "client-ca",
     env: "RIVULET_CLIENT_CA",
-    kind: "text",
-    default: null,
     unit: "FILE",
     why: "The authority (PEM) of clients' certificates: who shows one is User:SUBJECT. Bun only",
   },
@@ -74,23 +67,18 @@ export const tlsOptions = {
     flag: "behind-proxy",
     env: "RIVULET_BEHIND_PROXY",
     kind: "list",
-    default: null,
     unit: "ADDRESS",
     why: "IP address or network of a proxy that ends TLS; only its Forwarded and X-Forwarded-For count",
   },
   ca: {
     flag: "ca",
     env: "RIVULET_CA",
-    kind: "text",
-    default: null,
     unit: "FILE|sha256:HEX",
     why: "The authority to trust for https: its PEM file, or the fingerprint that the node prints at its start",
   },
   invite: {
     flag: "invite",
     env: "RIVULET_INVITE",
-    kind: "text",
-    default: null,
     secret: true,
     unit: "TEXT",
     why: "Join with the line that `rivulet cluster invite` prints; implies --secure",
@@ -98,11 +86,9 @@ export const tlsOptions = {
   inviteFile: {
     flag: "invite-file",
     env: "RIVULET_INVITE_FILE",
-    kind: "text",
-    default: null,
     unit: "FILE",
     why: "A file that holds that line",
   },
-} as const satisfies Record<string, Option>;
+} as const satisfies Record<string, Row>;
 
 export const tlsOptionNames = Object.keys(tlsOptions) as readonly (keyof typeof tlsOptions)[];

@@ -1,6 +1,6 @@
 // Options of `rivulet cluster upgrade`: rows of the one table (table.ts).
 
-import { flag, text, type Option } from "./option.ts";
+import { flag, text, type Row } from "./option.ts";
 
 export const upgradeOptions = {
   each: text(
@@ -10,7 +10,6 @@ export const upgradeOptions = {
   ),
   waitSeconds: {
     flag: "wait",
-    env: null,
     kind: "integer",
     default: 300,
     min: 1,
@@ -29,10 +28,8 @@ export const upgradeOptions = {
   hold: flag("hold", "Keep rollback possible until --finish"),
   without: {
     flag: "without",
-    env: null,
     kind: "list",
-    default: null,
     unit: "NODE",
     why: "With --finish or --each: leave this node behind; may be given more than once",
   },
-} as const satisfies Record<string, Option>;
+} as const satisfies Record<string, Row>;

@@ -1,26 +1,22 @@
 // Options about SCRAM users and quotas: rows of the one table (table.ts).
 
-import { flag, type Option } from "./option.ts";
-
-const text = { env: null, kind: "text", default: null } as const;
+import { flag, type Row } from "./option.ts";
 
 export const userOptions = {
   passwordStdin: flag(
     "password-stdin",
     "Read the password from standard input; without it the node makes one",
   ),
-  quotaUser: { ...text, flag: "user", unit: "NAME", why: "A user, or <default> for each user" },
+  quotaUser: { flag: "user", unit: "NAME", why: "A user, or <default> for each user" },
   quotaClient: {
-    ...text,
     flag: "client",
     unit: "ID",
     why: "A Kafka client.id, an API key's id or a token's subject, or <default> for each of them",
   },
   rates: {
-    ...text,
     flag: "rate",
     kind: "list",
     unit: "NAME=VALUE",
     why: "producer_byte_rate, consumer_byte_rate, request_percentage or controller_mutation_rate; the value none removes it",
   },
-} as const satisfies Record<string, Option>;
+} as const satisfies Record<string, Row>;
