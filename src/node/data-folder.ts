@@ -168,6 +168,15 @@ export function writeWhole(dir: string, file: string, content: string | Uint8Arr
   syncFolder(dir);
 }
 
+/** As writeWhole(), but never throws: a disk that is full must not end a node for the sake of a hint. */
+export function writeHint(file: string, value: unknown): void {
+  try {
+    writeWhole(dirname(file), file, `${JSON.stringify(value)}\n`);
+  } catch {
+    // What stands there is as good as before.
+  }
+}
+
 /** As writeWhole(), readable by the owner alone. */
 export function writeSecret(file: string, content: string): void {
   rmSync(`${file}.tmp`, { force: true });

@@ -7,9 +7,9 @@
 
 import { Buffer } from "node:buffer";
 import { connect } from "node:net";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { readHint } from "../file-presence.ts";
-import { writeWhole } from "./data-folder.ts";
+import { writeHint } from "./data-folder.ts";
 import type { KafkaOptions } from "./kafka-options.ts";
 
 const portFile = (dir: string): string => join(dir, "kafka-port.json");
@@ -51,16 +51,7 @@ function speaksKafka({ host, port }: KafkaOptions["listen"]): Promise<boolean> {
 }
 
 export function rememberPort(dir: string, { isMovable }: KafkaOptions, port: number): void {
-  if (isMovable && readPort(portFile(dir)) === null) writePort(portFile(dir), port);
-}
-
-/** Best effort: a disk that is full must not end a node for the sake of a hint. */
-export function writePort(file: string, port: number): void {
-  try {
-    writeWhole(dirname(file), file, `${port}\n`);
-  } catch {
-    // The next start tries again.
-  }
+  if (isMovable && readPort(portFile(dir)) === null) writeHint(portFile(dir), port);
 }
 
 export function readPort(file: string): number | null {

@@ -7,7 +7,7 @@
 import { join } from "node:path";
 import { Fault } from "../errors.ts";
 import { firstLevel, misfit, type Level, type Levels } from "../levels.ts";
-import { readOrNull, writeWhole } from "./data-folder.ts";
+import { readOrNull, writeHint } from "./data-folder.ts";
 
 const levelFile = (dir: string): string => join(dir, "level.json");
 
@@ -31,12 +31,7 @@ export function followFolder(dir: string, levels: Levels): void {
   throw new Fault("unsupported_version", `Cannot use ${dir}: ${why}`, { members: { ...level } });
 }
 
-/** Best effort: a disk that is full must not end a node for the sake of a hint. */
+/** Never throws. */
 export function writeLevel(dir: string, { level, version }: Level): void {
-  if (readLevel(dir).level === level) return;
-  try {
-    writeWhole(dir, levelFile(dir), `${JSON.stringify({ level, version })}\n`);
-  } catch {
-    // What stands there is as good as before.
-  }
+  if (readLevel(dir).level !== level) writeHint(levelFile(dir), { level, version });
 }

@@ -138,17 +138,11 @@ async function checkJoin(
     );
   }
   // Nobody waits for a word that changes nothing.
-  void tellPassedOver(asked, (other) =>
-    joining.log.write("warn", "A member passes --join over", { detail: words(other) }),
+  void asked.then(
+    (other) =>
+      other && joining.log.write("warn", "A member passes --join over", { detail: words(other) }),
+    () => undefined,
   );
-}
-
-async function tellPassedOver(
-  asked: Promise<string | null>,
-  tell: (clusterId: string) => void,
-): Promise<void> {
-  const other = await asked.catch(() => null);
-  if (other !== null) tell(other);
 }
 
 /** The caller holds the folder's lock. Throws Fault: invalid_config, and why the cluster has refused the node. */

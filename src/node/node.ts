@@ -203,7 +203,7 @@ async function startOnce(
 ): Promise<RunningNode | FolderHeld> {
   const { world = systemWorld, log = silentLog, storage, peer = null, version } = options;
   const began = world.monotonic();
-  const network = options.network ?? (await networkOf(peer, { world, log }));
+  const network = options.network ?? (peer && (await processNetwork(peer, { world, log })));
   const levels = new Levels(options.program);
   if ("dir" in storage) followFolder(storage.dir, levels);
   const program = { version, levels: levels.range };
@@ -326,13 +326,6 @@ async function withPort(options: NodeOptions, missed: readonly number[]): Promis
     await tellTaken(kafka.listen, options.log ?? silentLog);
   }
   return { ...options, http: { ...http, port }, kafka: { ...kafka, listen, isTold: true } };
-}
-
-async function networkOf(
-  peer: PeerOptions | null,
-  shared: { readonly world: World; readonly log: Log },
-): Promise<PeerNetwork | null> {
-  return peer === null ? null : await processNetwork(peer, shared);
 }
 
 function httpOf(peer: PeerOptions, { http, tls }: NodeOptions): string | null {

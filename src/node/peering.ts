@@ -2,7 +2,7 @@
 // network on which they meet: HTTP/2 between processes, or one in memory for tests (PeerNetwork is that seam).
 
 import type { Fetch } from "../../edge/client/client.ts";
-import { isWildcard, type Address } from "../address.ts";
+import { addressText, isWildcard, type Address } from "../address.ts";
 import { Fault, type Refusal } from "../errors.ts";
 import type { Levels } from "../levels.ts";
 import type { NodeKey } from "../node-key.ts";
@@ -135,7 +135,7 @@ export function advertisedHttp(
   if (advertiseHttp !== null) return advertiseHttp.replace(/\/+$/, "");
   if (http.loopback && !listen.loopback) return null;
   const host = isWildcard(http.host) ? peerHost : http.host;
-  return `${http.scheme ?? "http"}://${host.includes(":") ? `[${host}]` : host}:${http.port}`;
+  return `${http.scheme ?? "http"}://${addressText({ host, port: http.port })}`;
 }
 
 export interface PeerSideNeeds {

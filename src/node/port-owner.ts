@@ -2,8 +2,10 @@
 //
 // Promise: a best guess in words, or null; never throws, never waits long. Only for a person.
 
-import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { readdirSync, readlinkSync } from "node:fs";
 import { connect } from "../../edge/client/client.ts";
+import { addressText } from "../address.ts";
+import { readHint } from "../file-presence.ts";
 
 /** "a Rivulet node", "nginx (pid 4711)", or null when it cannot be told. */
 export async function portOwner(host: string, port: number): Promise<string | null> {
@@ -15,8 +17,7 @@ export async function portOwner(host: string, port: number): Promise<string | nu
 
 async function isRivulet(host: string, port: number): Promise<boolean> {
   try {
-    const name = host.includes(":") ? `[${host}]` : host;
-    const node = connect(`http://${name}:${port}`);
+    const node = connect(`http://${addressText({ host, port })}`);
     const response = await node.fetch("/livez", { signal: AbortSignal.timeout(1_000) });
     await response.body?.cancel();
     return response.headers.has("rivulet-version");
@@ -32,12 +33,12 @@ function listeningProcess(port: number): string | null {
   const wanted = new Set(inodes.map((inode) => `socket:[${inode}]`));
   const pid = list("/proc").find((name) => /^\d+$/.test(name) && holds(name, wanted));
   if (pid === undefined) return null;
-  return `${read(`/proc/${pid}/comm`).trim()}, pid ${pid}`;
+  return `${readHint(`/proc/${pid}/comm`)?.trim() ?? ""}, pid ${pid}`;
 }
 
 function listeningInodes(file: string, port: number): string[] {
   const hex = port.toString(16).toUpperCase().padStart(4, "0");
-  return read(file)
+  return (readHint(file) ?? "")
     .split("\n")
     .map((line) => line.trim().split(/\s+/))
     .filter(([, local = "", , state]) => state === "0A" && local.endsWith(`:${hex}`))
@@ -50,10 +51,6 @@ function holds(pid: string, sockets: ReadonlySet<string>): boolean {
 
 function list(folder: string): string[] {
   return orElse(() => readdirSync(folder), []);
-}
-
-function read(file: string): string {
-  return orElse(() => readFileSync(file, "utf8"), "");
 }
 
 function link(file: string): string {

@@ -11,7 +11,8 @@ import { below } from "../../edge/http/changed-request.ts";
 import type { HttpRequest } from "../../edge/http/message.ts";
 import { Fault } from "../errors.ts";
 import type { World } from "../world.ts";
-import { readPort, writePort } from "./known-kafka-port.ts";
+import { writeHint } from "./data-folder.ts";
+import { readPort } from "./known-kafka-port.ts";
 import type { Log } from "./logs.ts";
 
 export interface RegistryPortOptions {
@@ -45,7 +46,7 @@ export async function openRegistryPort(wanted: RegistryPortOptions, needs: Needs
   for (let port = first; ; port += 1) {
     try {
       const served = await serve({ door, world, host, port, tls, proxies, connectionsMax });
-      if (file !== null && known === null) writePort(file, port);
+      if (file !== null && known === null) writeHint(file, port);
       if (port !== first)
         log.write(
           "warn",

@@ -1,6 +1,6 @@
 // How many connections a port may have, by what the operating system allows the process.
 
-import { readFileSync } from "node:fs";
+import { readHint } from "../file-presence.ts";
 
 /** The two doors share three quarters of the descriptors; the rest is for peers and the journal's files. Kafka gets one
  *  quarter, or what `max.connections` in the broker's settings says, and HTTP what that leaves, half at most. */
@@ -21,13 +21,9 @@ export function connectionsMax(share: number): number {
 
 /** Files and sockets that the process may have open. */
 export function descriptorsMax(): number {
-  try {
-    const limits = readFileSync("/proc/self/limits", "latin1");
-    return Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? 2_560);
-  } catch {
-    // Not Linux: macOS gives 256 to a shell, which Bun raises to 2,560.
-    return 2_560;
-  }
+  const limit = /^Max open files +(\d+)/m.exec(readHint("/proc/self/limits") ?? "")?.[1];
+  // Not Linux: macOS gives 256 to a shell, which Bun raises to 2,560.
+  return Number(limit ?? 2_560);
 }
 
 function bounded(connections: number): number {

@@ -1,7 +1,7 @@
 // The runbook: what each alert means and what to do, from the table of rules. Every node serves it at /docs/alerts, and
 // the project's pages have the same as Markdown, for when none runs.
 
-import type { Rule } from "./rules.ts";
+import { summaryOf, type Rule } from "./rules.ts";
 import { timeOf } from "./terms.ts";
 
 export const runbookTitle = "Alerts: what to do";
@@ -18,8 +18,6 @@ export function urgencyOf({ severity, forSeconds }: Rule): string {
 }
 
 /** Its summary without particulars: "Node NODE is down". */
-export function headlineOf({ summary }: Rule): string {
-  return summary.replaceAll(/\{(\w+)\}/g, (_, name: string) =>
-    name === "value" ? "N" : name.toUpperCase(),
-  );
+export function headlineOf(rule: Rule): string {
+  return summaryOf(rule, (name) => (name === "value" ? "N" : name.toUpperCase()));
 }
