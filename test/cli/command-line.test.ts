@@ -55,7 +55,7 @@ describe("options come from one table:", () => {
 
   test("a wrong time is told its bounds as they are typed", async () => {
     expect((await runLine("keys add a --ttl 1y")).err).toContain("from 1s to 36500d, got");
-    expect((await runLine("backup b --keep 4w")).err).toContain("or 7d, got");
+    expect((await runLine("backup ./b --keep 4w")).err).toContain("or 7d, got");
   });
 
   test("a wrong variable is named", async () => {
