@@ -317,13 +317,19 @@ function unitAt(text: string, at: number): number {
 
 /** A whole small body as plain values, or JsonFault: no name twice, at most `depthMax` levels. Objects have no prototype
  *  that a member could reach. */
-export function parseStrictJson(text: string): unknown {
+export function parseStrictJson(text: string, numberOf: NumberOf = Number): unknown {
   const reader = new JsonReader(text);
   reader.passMark();
-  const value = readValue(reader, 0);
+  const value = readValue(reader, 0, numberOf);
   reader.finish();
   return value;
 }
+
+export type NumberOf = (text: string) => unknown;
+
+/** For the APIs of Java programs, whose longs a double would round. */
+export const longAsText: NumberOf = (text) =>
+  Number.isSafeInteger(Number(text)) || /[.e]/i.test(text) ? Number(text) : ownText(text);
 
 /** True when the text is one JSON value and nothing else. No value is built. */
 export function isJson(text: string): boolean {
@@ -341,30 +347,33 @@ export function isJson(text: string): boolean {
 }
 
 /** Recursion is bounded by depthMax. */
-function readValue(reader: JsonReader, depth: number): unknown {
+function readValue(reader: JsonReader, depth: number, numberOf: NumberOf): unknown {
   const kind = reader.kind();
+  if (kind === "number") return numberOf(reader.number());
   if (kind !== "object" && kind !== "list") return reader.scalar(kind);
   if (depth >= depthMax) reader.fail(`at most ${depthMax} levels`);
   reader.open(kind);
-  return kind === "object" ? readObject(reader, depth) : readList(reader, depth);
+  return kind === "object"
+    ? readObject(reader, depth, numberOf)
+    : readList(reader, depth, numberOf);
 }
 
-function readObject(reader: JsonReader, depth: number): unknown {
+function readObject(reader: JsonReader, depth: number, numberOf: NumberOf): unknown {
   const object = Object.create(null) as Record<string, unknown>;
   for (let count = 0; reader.more("object", count === 0); count++) {
     if (count === membersMax) reader.fail(`at most ${membersMax} members`);
     const name = reader.name();
     if (Object.hasOwn(object, name)) reader.fail(`"${name.slice(0, 80)}" once`);
-    setMember(object, name, readValue(reader, depth + 1));
+    setMember(object, name, readValue(reader, depth + 1, numberOf));
   }
   return object;
 }
 
-function readList(reader: JsonReader, depth: number): unknown {
+function readList(reader: JsonReader, depth: number, numberOf: NumberOf): unknown {
   const list: unknown[] = [];
   for (let first = true; reader.more("list", first); first = false) {
     if (list.length === itemsMax) reader.fail(`at most ${itemsMax} items`);
-    list.push(readValue(reader, depth + 1));
+    list.push(readValue(reader, depth + 1, numberOf));
   }
   return list;
 }

@@ -30,7 +30,7 @@ import { respond } from "./response-headers.ts";
 import { crowded, meansNoBody, readBody } from "./body.ts";
 import { asUtf8 } from "./charset.ts";
 import { parseHeaders, parseQuery, type Values } from "./query-and-headers.ts";
-import { JsonFault, parseStrictJson } from "./json-reader.ts";
+import { JsonFault, longAsText, parseStrictJson, type NumberOf } from "./json-reader.ts";
 import { KeyScope } from "./key-scope.ts";
 import { takeObjectTurn, weightOfValue } from "./object-turn.ts";
 import { problemResponse } from "./problem.ts";
@@ -62,6 +62,8 @@ const noPath: PathValues = {
 
 /** NDJSON has no registered media type, so tools use all of these. */
 const namesOfLines = /^application\/(?:x-)?(?:ndjson|jsonl|json-?lines)$/;
+
+const shapesWithLongs: readonly (keyof BodyTypes)[] = ["ConnectBody", "PreviewConnector"];
 
 const unitsMs: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000 };
 
@@ -356,7 +358,8 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     const waiting = turn === null ? this.services.slices.take(request) : null;
     if (waiting !== null) request.body?.keep(bytes.length);
     if (waiting !== null && !(await waiting)) return crowded;
-    const parsed = parseJsonBody(asUtf8(bytes, this.context.headers[headerNames.contentType]));
+    const utf8 = asUtf8(bytes, this.context.headers[headerNames.contentType]);
+    const parsed = parseJsonBody(utf8, shapesWithLongs.includes(shape) ? longAsText : Number);
     if (this.context.turn !== null) await this.step();
     // A poll may wait for half a minute. It must not keep large writes waiting, and what it holds meanwhile is counted.
     endTurn(this.context);
@@ -529,11 +532,12 @@ function decodeSegment(segment: string): string | null {
 
 export function parseJsonBody(
   bytes: Uint8Array,
+  numberOf?: NumberOf,
 ): { readonly ok: true; readonly value: unknown } | Refusal {
   const text = decodeUtf8(bytes);
   if (text === null) return refuse("invalid_request", "The body is not valid UTF-8");
   try {
-    return { ok: true, value: parseStrictJson(text) };
+    return { ok: true, value: parseStrictJson(text, numberOf) };
   } catch (thrown) {
     if (!(thrown instanceof JsonFault)) throw thrown;
     return refuse("invalid_request", `The body is not the JSON that is wanted: ${thrown.message}`);

@@ -1,6 +1,7 @@
 // rivulet connect: Kafka Connect's REST API and /v1/connectors, for a terminal.
 
 import type { LogLine, TaskStatus } from "../jobs/job.ts";
+import { parseExact } from "../registry/exact-json.ts";
 import { word } from "../shell-word.ts";
 import { Client, isObject, segment, type Ask } from "./client.ts";
 import type { Invocation, Run } from "./commands.ts";
@@ -142,7 +143,7 @@ function settingsOf({ options }: Invocation, file: string | undefined): object {
 
 function parseJson(text: string, file: string): Record<string, unknown> {
   try {
-    return JSON.parse(text) as Record<string, unknown>;
+    return parseExact(text) as Record<string, unknown>;
   } catch (fault) {
     throw new Failure(`${file} is no JSON: ${reasonOf(fault)}`);
   }

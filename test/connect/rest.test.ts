@@ -435,3 +435,14 @@ test.concurrent("datagen writes Avro through the node's own registry", async () 
   });
   expect(JSON.parse((await files.lines("avro", 2))[1])).toMatchObject({ orderid: 1 });
 });
+
+test("settings and offsets keep the digits of a long", async () => {
+  const [id, file] = ["9007199254740993", join(files.path, "long.json")];
+  writeFileSync(file, JSON.stringify(counter("long", { id: 1 })).replace("1", id));
+  await rivulet(`create long ${file}`);
+  await rivulet("stop long");
+  writeFileSync(file, JSON.stringify(at(1)).replace("1", id));
+  await rivulet(`offsets long ${file}`);
+  for (const part of ["config", "offsets"])
+    expect((await ask(`GET /connectors/long/${part}`)).text).toContain(`"${id}"`);
+});

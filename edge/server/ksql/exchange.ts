@@ -5,6 +5,7 @@ import { limits } from "../../../src/limits.ts";
 import { isJsonObject } from "../../../src/registry/exact-json.ts";
 import type { SqlRequest } from "../../contract/sql-lines.ts";
 import type { HttpAnswer } from "../../http/message.ts";
+import { longAsText } from "../json-reader.ts";
 import { endTurn, type RequestContext } from "../request-context.ts";
 import { respond } from "../response-headers.ts";
 import { parseJsonBody, type RouteContext } from "../route-context.ts";
@@ -48,7 +49,7 @@ export async function bodyOf(call: RouteContext): Promise<Record<string, unknown
     );
   call.keep(bytes.length);
   granted(call.lapsed());
-  const value = bytes.length === 0 ? {} : granted(parseJsonBody(bytes)).value;
+  const value = bytes.length === 0 ? {} : granted(parseJsonBody(bytes, longAsText)).value;
   if (isJsonObject(value)) return value;
   throw new Fault("invalid_request", "The body must be a JSON object");
 }
