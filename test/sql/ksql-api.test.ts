@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { request, type IncomingMessage } from "node:http";
 import { ScriptCall } from "../../edge/server/sql/script-call.ts";
 import { limits } from "../../src/limits.ts";
+import { Script } from "../../src/sql/server/script.ts";
 import { StoredCatalogue } from "../../src/sql/server/stored-catalogue.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { eventually } from "../connect/rest.ts";
@@ -239,3 +240,35 @@ test.each([
   },
   60_000,
 );
+
+test("through a proxy the rows that were stored before a stop are acknowledged", async () => {
+  const closing = new AbortController();
+  using _ = stoppingAt(closing.signal);
+  const sending = request(`${broker.url}/compat/ksql/inserts-stream`, {
+    method: "POST",
+    headers: { via: "2.0 proxy" },
+  });
+  const answered = once(sending, "response") as Promise<[IncomingMessage]>;
+  using run = spyOn(Script.prototype, "run");
+  run.mockImplementation(async function* (this: Script) {
+    run.mockRestore();
+    yield* this.run();
+    closing.abort();
+  });
+  sending.end('{"target":"orders"}\n{"total":1}\n{"total":2}');
+  expect((await Array.fromAsync((await answered)[0])).join("")).toMatch(
+    /^\{"status":"ok","seq":0\}\n+\{"status":"error","seq":1,.*50300/,
+  );
+}, 60_000);
+
+test("a comma in a name does not give a row the columns of its neighbour", async () => {
+  const ksql = `CREATE STREAM commas ("A,B" INT, c INT, a INT, "B,C" INT) WITH (KAFKA_TOPIC='commas', VALUE_FORMAT='JSON', PARTITIONS=1);`;
+  await post("/ksql", { ksql });
+  await post("/inserts-stream", '{"target":"commas"}\n{"A,B":1,"C":2}\n{"A":3,"B,C":4}\n');
+  expect((await broker.waitFor("commas", 2))[1].json()).toMatchObject({ A: 3, "B,C": 4 });
+}, 60_000);
+
+test("a variable keeps the digits of a long", async () => {
+  const body = '{"ksql":"SHOW VARIABLES;","sessionVariables":{"id":9007199254740993}}';
+  expect(await (await post("/ksql", body)).text()).toContain('"9007199254740993"');
+});

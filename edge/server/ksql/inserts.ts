@@ -1,6 +1,7 @@
 // POST /inserts-stream: a line that names a stream or table, then a JSON object a line; each is acknowledged once it is committed.
 // Through a proxy all are acknowledged when the body is read no more (../streamed.ts says why): only their number waits.
 
+import { isDeepStrictEqual } from "node:util";
 import { Fault, granted } from "../../../src/errors.ts";
 import { isJsonObject, parseExact } from "../../../src/registry/exact-json.ts";
 import { sourceNamed, type Source } from "../../../src/sql/catalogue.ts";
@@ -53,6 +54,7 @@ async function* commitsOf(call: RouteContext, parts: ScriptParts): AsyncGenerato
     if (statements.length > 0)
       for await (const _ of new Script(parts, { sql: "" }, statements).run())
         yield inserts.shift()!.rows.length;
+    if (parts.signal.aborted) return;
     if (refusal !== undefined) throw refusal;
     if (statements.length === 0) yield 0;
   }
@@ -75,9 +77,8 @@ function insertsOf(source: Source, lines: readonly string[]) {
     for (const line of lines) {
       const next = insertOf(source, jsonOf(line));
       const { columns, rows = [] } = inserts.at(-1) ?? {};
-      const fits = String(columns) === String(next.columns) && rows.length < rowsMax;
-      const last = fits ? inserts.pop()! : null;
-      inserts.push(last === null ? next : { ...last, rows: [...last.rows, ...next.rows] });
+      const fits = isDeepStrictEqual(columns, next.columns) && rows.length < rowsMax;
+      inserts.push(fits ? { ...inserts.pop()!, rows: [...rows, ...next.rows] } : next);
     }
     return { inserts };
   } catch (refusal) {

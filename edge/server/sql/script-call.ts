@@ -105,7 +105,7 @@ export class ScriptCall {
   }
 
   /** All but empty texts. Ends what runs, and throws, when the credential ends or the node stops: a Worker's own key would go on.
-   *  A stop hides no change that was made. */
+   *  A stop hides no change that was made, nor the acknowledgements of /inserts-stream, which has no script(). */
   async *whileAllowed<Item>(items: AsyncIterable<Item>): AsyncGenerator<Item> {
     const stop = this.call.watch((why) => this.end(why));
     const check = ({ isCutShort }: { readonly isCutShort: boolean }): void => {
@@ -118,7 +118,7 @@ export class ScriptCall {
     };
     try {
       for await (const item of items) {
-        check({ isCutShort: false });
+        if (this.#script !== undefined) check({ isCutShort: false });
         if (item !== "") yield item;
       }
     } finally {
