@@ -2,6 +2,7 @@
 //
 //   SIGTERM, SIGINT, SIGHUP        stop in order: answer, flush
 //   SIGHUP, with TLS files         read them again instead
+//   SIGHUP, without a terminal     nothing: the runtimes do not tell whether nohup has asked for that
 //   the launcher's pipe ends       the same: the launcher is dead
 //   a second signal, 1 s later     leave at once; what was acknowledged is on the disk, the next start recovers
 //   an error that nobody caught    log it and leave at once: a node in an unknown state must not go on writing
@@ -11,6 +12,7 @@
 
 import { createReadStream } from "node:fs";
 import process from "node:process";
+import { isatty } from "node:tty";
 import type { World } from "../world.ts";
 import type { Log } from "./logs.ts";
 
@@ -38,8 +40,9 @@ export function stopWish(world: World, log: Log, reload?: () => void): Promise<S
         process.exit(code);
       }
     };
+    const stay = reload ?? ([0, 1, 2].some(isatty) ? null : () => undefined);
     for (const [name, number] of Object.entries(signals))
-      process.on(name, name === "SIGHUP" && reload ? reload : () => wish(name, 128 + number));
+      process.on(name, name === "SIGHUP" && stay ? stay : () => wish(name, 128 + number));
     watchLauncher(() => wish("the launcher is gone", 1));
     dieOfTheUnexpected(log);
   });

@@ -1,4 +1,4 @@
-// A start that does not come to its end can be ended: SIGTERM means stop, also before the node is ready.
+// What signals mean to a node: SIGTERM means stop, also before it is ready; SIGHUP only at a terminal.
 
 import { expect, test } from "bun:test";
 import { spawn } from "node:child_process";
@@ -28,6 +28,19 @@ test("a start that waits for a leader that never comes ends on SIGTERM", async (
     clearTimeout(patience);
     expect(child.signalCode).not.toBe("SIGKILL");
     expect(code === null || code < 2).toBe(true);
+  } finally {
+    await rm(data, { recursive: true, force: true });
+  }
+}, 20_000);
+
+test("a node without a terminal, as under nohup, outlives SIGHUP", async () => {
+  const data = await mkdtemp(join(tmpdir(), "rivulet-nohup-"));
+  try {
+    await using node = await startNodeProcess({ data });
+    process.kill(node.pid, "SIGHUP");
+    expect((await fetch(`${node.url}/readyz`)).status).toBe(200);
+    expect(await node.stop()).toBe(0);
+    expect(node.output()).not.toContain("SIGHUP");
   } finally {
     await rm(data, { recursive: true, force: true });
   }
