@@ -271,7 +271,12 @@ async function withStatus(call: Call, push: Push, subscription: Subscription) {
   // Not null, which means success.
   const isHidden = typeof last?.error === "string" && !mayChange(call, subscription);
   const lastAttempt = isHidden ? { ...last, error: "(hidden)" } : last;
-  return { ...jsonOf(call, push, subscription), status: { ...report, lag, lastAttempt } };
+  const json = jsonOf(call, push, subscription);
+  const knowsTopics =
+    json.owner === call.caller.principal ||
+    json.topics.length === subscription.settings.topics.length;
+  const problem = knowsTopics ? report.problem : report.problem && "(hidden)";
+  return { ...json, status: { ...report, problem, lag, lastAttempt } };
 }
 
 async function lagOf({ services }: Call, { group, topics }: Settings): Promise<number | null> {

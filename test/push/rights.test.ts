@@ -97,6 +97,16 @@ test("who may only look at a subscription sees that it fails, but not the target
   await ask(admin, `DELETE ${path}`);
 });
 
+test("a subscription's problem tells no stranger the name of a hidden topic", async () => {
+  await using one = await subscriber("eve");
+  const denial = { ...aclOf("eve", "all", "topic", "eve"), permission: "deny" } as const;
+  await addAcls(node.security, theNode, [denial]);
+  await node.allow("stranger", "describe", "group", "eve");
+  const stranger = { url: node.url, key: await node.keyOf("stranger") };
+  expect((await ask(stranger, `GET ${one.path}`)).status.problem).toBe("(hidden)");
+  expect((await ask(one.user, `GET ${one.path}`)).status.problem).toContain("topic eve");
+});
+
 test("the log holds neither secret nor path, and nobody writes to it", async () => {
   await using one = await subscriber("sealed");
   const stored = JSON.stringify(await ask(admin, "GET /v1/topics/__subscriptions/records"));
