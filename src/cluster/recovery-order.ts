@@ -75,7 +75,7 @@ export function isForMetadataAlone({ othersStay, alone }: RecoveryOrder): boolea
 /** The host is not open yet. `metadataLost`: the command that each partition gets when the metadata is recovered too. */
 export async function obeyOrder(
   { alone, othersStay, obeyed, newest = Infinity }: RecoveryOrder,
-  node: { readonly journal: Journal; readonly nodeId: number },
+  { journal, nodeId }: { readonly journal: Journal; readonly nodeId: number },
   {
     metadataLost,
     savedStateOf,
@@ -85,21 +85,24 @@ export async function obeyOrder(
   const chosen = new Set(alone.map(([logId]) => logId));
   // A leader that the recovery gave up has assigned these since the survey. The recovered cluster gives out the same incarnations,
   // and would take their entries for its own.
-  const later = [...node.journal.replicas()].filter(({ incarnation }) => incarnation > newest);
-  for (const { logId, replica } of later) if (!chosen.has(logId)) await node.journal.drop(replica);
-  await inPages([...node.journal.replicas()], async ({ logId, replica }) => {
-    if (!chosen.has(logId) && othersStay !== true) await standAside(node.journal, replica);
+  const later = [...journal.replicas()].filter(({ incarnation }) => incarnation > newest);
+  for (const { logId, replica } of later) if (!chosen.has(logId)) await journal.drop(replica);
+  await inPages([...journal.replicas()], async ({ logId, replica }) => {
+    if (!chosen.has(logId) && othersStay !== true) await standAside(journal, replica);
   });
-  for (const { logId, replica } of node.journal.stateCopies.lost)
-    if (chosen.has(logId)) await node.journal.stateCopies.giveUp(replica);
+  for (const { logId, replica } of journal.stateCopies.lost)
+    if (chosen.has(logId)) await journal.stateCopies.giveUp(replica);
+  // Of two replicas of a log, the later one goes on.
+  const numbers = new Map(Array.from(journal.replicas(), ({ logId, replica }) => [logId, replica]));
   // One by one: each may load a state.
-  for (const logId of chosen)
-    await fillUpToState(node.journal, logId, logId === controllerLogId ? null : savedStateOf);
+  for (const [logId, replica] of numbers)
+    if (chosen.has(logId))
+      await fillUpToState(journal, replica, logId === controllerLogId ? null : savedStateOf);
   await inPages(alone, async ([logId, incarnation]) => {
-    const replica = { nodeId: node.nodeId, incarnation };
+    const replica = numbers.get(logId) ?? journal.createReplica({ logId, incarnation });
     const records = logId !== controllerLogId;
-    await makeSoleVoter(node.journal, { logId, replica, records });
-    if (records && othersStay !== true) await appendCommand(node.journal, logId, metadataLost);
+    await makeSoleVoter(journal, replica, { identity: { nodeId, incarnation }, records });
+    if (records && othersStay !== true) await appendCommand(journal, replica, metadataLost);
   });
 }
 

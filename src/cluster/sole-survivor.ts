@@ -36,12 +36,9 @@ export async function standAside(journal: Journal, replica: LocalReplicaId): Pro
 /** The host is not open yet. `records`: the log keeps records, so that its offsets and terms jump. */
 export async function makeSoleVoter(
   journal: Journal,
-  of: { readonly logId: string; readonly replica: ReplicaIdentity; readonly records: boolean },
+  replica: LocalReplicaId,
+  { identity, records }: { readonly identity: ReplicaIdentity; readonly records: boolean },
 ): Promise<void> {
-  const { logId, replica: identity, records } = of;
-  const { incarnation } = identity;
-  const known = [...journal.replicas()].findLast((state) => state.logId === logId);
-  const replica = known?.replica ?? journal.createReplica({ logId, incarnation });
   const { hardState: before, lastIndex, lastTerm, lastTime, nextOffset } = journal.state(replica);
   // Of committed entries that are lost here nobody else has more: the log goes on where it ends, in a term of its own.
   const isShort = before.commit > lastIndex;
@@ -61,17 +58,17 @@ export async function makeSoleVoter(
 /** After makeSoleVoter(): an entry for the state machine. */
 export async function appendCommand(
   journal: Journal,
-  logId: string,
+  replica: LocalReplicaId,
   meta: Uint8Array,
 ): Promise<void> {
-  const log = [...journal.replicas()].findLast((state) => state.logId === logId)!;
+  const log = journal.state(replica);
   const place = { index: logIndex(log.lastIndex + 1), term: log.lastTerm, time: log.lastTime };
   const entry = {
     ...emptyEntry({ ...place, baseOffset: log.nextOffset, offsetCount: 0 }),
     kind: entryKinds.command,
     meta,
   };
-  await journal.enqueue({ replica: log.replica, entries: [entry] });
+  await journal.enqueue({ replica, entries: [entry] });
 }
 
 export interface SavedState {
@@ -88,11 +85,9 @@ export type SavedStateOf = (journal: Journal, replica: LocalReplicaId) => Promis
  *  node's clock may be behind it, or days ahead. `savedStateOf` null: the log is no partition's. */
 export async function fillUpToState(
   journal: Journal,
-  logId: string,
+  replica: LocalReplicaId,
   savedStateOf: SavedStateOf | null,
 ): Promise<void> {
-  const replica = [...journal.replicas()].findLast((state) => state.logId === logId)?.replica;
-  if (replica === undefined) return;
   const known = journal.state(replica);
   if (known.snapshotIndex <= known.lastIndex) return;
   const saved = await savedStateOf?.(journal, replica);

@@ -85,7 +85,7 @@ export const lostWriteMutants: readonly Mutant[] = [
   {
     id: "a recovery leaves a lost state lost",
     file: "src/cluster/recovery-order.ts",
-    find: "await node.journal.stateCopies.giveUp(replica)",
+    find: "await journal.stateCopies.giveUp(replica)",
     replace: "void replica",
     test: "test/simulation/lost-states.test.ts",
   },

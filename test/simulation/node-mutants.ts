@@ -10,7 +10,7 @@ export const nodeMutants: readonly Mutant[] = [
   {
     id: "a replica that a recovery left behind votes on",
     file: "src/cluster/recovery-order.ts",
-    find: "if (!chosen.has(logId) && othersStay !== true) await standAside(node.journal, replica);",
+    find: "if (!chosen.has(logId) && othersStay !== true) await standAside(journal, replica);",
     replace: "if (!chosen.has(logId)) void [standAside, replica];",
     test: "test/broker/recovery.test.ts",
   },
