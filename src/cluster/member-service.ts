@@ -137,8 +137,9 @@ export class MemberService {
     const commands = quarantined ? [] : replacements(controller.state, nodeId);
     for (const page of portions(commands, replacedAtOnce)) {
       const outcomes = await Promise.all(page.map((command) => controller.submit(command)));
-      const refused = outcomes.find((outcome) => !outcome.ok);
-      if (refused !== undefined && !refused.ok) return refused;
+      // A topic that was deleted meanwhile has nothing to replace.
+      for (const outcome of outcomes)
+        if (!outcome.ok && outcome.code !== "unknown_topic_or_partition") return outcome;
     }
     const replaced = await controller.submit({
       kind: "replaceControllerReplica",

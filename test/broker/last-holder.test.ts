@@ -338,6 +338,21 @@ describe("a damaged folder, just after another node was removed", () => {
   });
 });
 
+test("a new disk is taken in though a topic is deleted while its replicas are replaced", async () => {
+  const { cluster } = await written([5, 4, 3]);
+  cluster.node(5).crash();
+  await cluster.world.run(5_000);
+  const { controller } = cluster.node(1).broker;
+  const submit = controller.submit.bind(controller);
+  spyOn(controller, "submit").mockImplementation(async (command) => {
+    if (command.kind === "replaceReplica")
+      await submit({ kind: "deleteTopic", topicId: command.topicId });
+    return await submit(command);
+  });
+  expect(await newDisk(cluster, 5)).toMatchObject({ ok: true, nodeId: 5 });
+  expect(controller.state.topic("t")).toBeNull();
+});
+
 const lastHolder = { detail: expect.stringContaining("nobody else has t-0") };
 
 /** An empty folder asks at the node's address. */
