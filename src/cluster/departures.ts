@@ -9,6 +9,7 @@
 // Promise: only terms are compared, and nothing is opened or deleted. Committed entries that the others have deleted cannot be
 // compared, and count as equal. Left to others: deleting (broker/partition-logs.ts), trying again (reconciler.ts).
 
+import { isQuorum, votersOf } from "../consensus/configuration.ts";
 import { committedIn } from "../consensus/committed-index.ts";
 import { replicaOf, type ReplicaIdentity } from "../consensus/identity.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
@@ -20,7 +21,7 @@ import { placeOf } from "./initial-members.ts";
 import type { StartingNode } from "./older-metadata.ts";
 import { copyOf } from "./peer-copies.ts";
 import { refreshMetadata } from "./refresh-metadata.ts";
-import { isQuorum, votersOf, type LogCopy } from "./replica-verdict.ts";
+import type { LogCopy } from "./replica-verdict.ts";
 import { includes, succeeds } from "./topic-state.ts";
 
 const verb = "log-terms";

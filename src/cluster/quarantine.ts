@@ -25,6 +25,7 @@ import { endsBeforeCommit } from "../consensus/committed-index.ts";
 import {
   encodeConfiguration,
   initialConfiguration,
+  votersOf,
   type KnownConfiguration,
 } from "../consensus/configuration.ts";
 import { raftIdOf, replicaOf, type ReplicaIdentity } from "../consensus/identity.ts";
@@ -44,7 +45,6 @@ import {
   floorFor,
   newestConfiguration,
   verdictOn,
-  votersOf,
   type LogCopy,
   type Verdict,
 } from "./replica-verdict.ts";

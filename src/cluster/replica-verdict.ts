@@ -10,12 +10,9 @@
 //
 // Promise: pure. Left to others: which replicas are in doubt, and who must have answered (quarantine.ts).
 
-import type { KnownConfiguration } from "../consensus/configuration.ts";
-import { isMajority } from "../consensus/liveness/quiescence.ts";
+import { isQuorum, votersOf, type KnownConfiguration } from "../consensus/configuration.ts";
 import { compareEnds } from "../consensus/vote-floor.ts";
 import type { LogEnd } from "../journal/journal.ts";
-
-type ConfState = KnownConfiguration["state"];
 
 /** A replica as it is on its node's disk. */
 export interface LogCopy {
@@ -156,16 +153,4 @@ export function newestConfiguration(copies: readonly LogCopy[]): KnownConfigurat
   return copies
     .map((copy) => copy.configuration)
     .reduce((newest, next) => (next.index > newest.index ? next : newest));
-}
-
-/** Raft ids; of a joint configuration both halves. */
-export function votersOf({ voters, votersOutgoing }: ConfState): readonly number[] {
-  return [...new Set([...voters, ...votersOutgoing])];
-}
-
-export function isQuorum(
-  { voters, votersOutgoing }: ConfState,
-  counts: (id: number) => boolean,
-): boolean {
-  return isMajority(voters, counts) && isMajority(votersOutgoing, counts);
 }

@@ -47,13 +47,31 @@ export function initialConfiguration({ voters, learners = [] }: InitialMembers):
 }
 
 export function membersOf(state: ConfState): Members {
-  const { voters, votersOutgoing, learners } = state;
-  const voting = ascending([...new Set([...voters, ...votersOutgoing])]);
+  const { votersOutgoing, learners } = state;
   return {
-    voters: voting.map(replicaOf),
+    voters: ascending(votersOf(state)).map(replicaOf),
     learners: learners.map(replicaOf),
     joint: votersOutgoing.length > 0,
   };
+}
+
+/** Raft ids; of a joint configuration both halves. */
+export function votersOf({ voters, votersOutgoing }: ConfState): NodeId[] {
+  return [...new Set([...voters, ...votersOutgoing])];
+}
+
+export function isQuorum(
+  { voters, votersOutgoing }: ConfState,
+  counts: (id: number) => boolean,
+): boolean {
+  return isMajority(voters, counts) && isMajority(votersOutgoing, counts);
+}
+
+/** Of no voters, anybody is. */
+export function isMajority(voters: readonly NodeId[], counts: (id: NodeId) => boolean): boolean {
+  let count = 0;
+  for (const id of voters) if (counts(id)) count += 1;
+  return 2 * count > voters.length || voters.length === 0;
 }
 
 /** Every raft id that takes part, each once. */

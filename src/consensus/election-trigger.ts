@@ -21,7 +21,8 @@ import { nodeOf } from "./identity.ts";
 import { nearMs } from "./liveness/round-trips.ts";
 import type { RaftDriver } from "./raft-driver.ts";
 import type { Configurations } from "./configurations.ts";
-import { hasQuorum, isMajority } from "./liveness/quiescence.ts";
+import { isMajority, votersOf } from "./configuration.ts";
+import { hasQuorum } from "./liveness/quiescence.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import { successorOf } from "./liveness/successor.ts";
 import { StandIn } from "./stand-in.ts";
@@ -108,7 +109,7 @@ export class ElectionTrigger {
     const { configurations, raftId, driver } = this.#parts;
     if (driver.node !== null && !isLeaderless(driver.node)) return;
     const { index, state } = configurations;
-    if (![...state.voters, ...state.votersOutgoing].includes(raftId)) return;
+    if (!votersOf(state).includes(raftId)) return;
     const others = this.#left().filter((id) => id !== raftId);
     if (index === 0 || others.length === 0) return;
     driver.start();

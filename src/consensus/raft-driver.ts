@@ -30,7 +30,7 @@ import { CatchUpReads } from "./catch-up.ts";
 import type { DurableLog } from "./durable-log.ts";
 import { controllerLogId, nodeOf, raftIdOf, replicaOf } from "./identity.ts";
 import { flushMsMax } from "./liveness/node-health.ts";
-import { isMajority } from "./liveness/quiescence.ts";
+import { isMajority } from "./configuration.ts";
 import { decodeChange, leaveJoint } from "./membership-change.ts";
 import { changePayload, draftBytes, noopPayload, releaseBatches, type Payload } from "./payload.ts";
 import { RelayRoutes } from "./relay-routes.ts";

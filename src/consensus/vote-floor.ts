@@ -18,7 +18,7 @@
 
 import type { Message } from "../../raft/types.ts";
 import type { Journal, LogEnd, ReplicaState } from "../journal/journal.ts";
-import { decodeConfiguration } from "./configuration.ts";
+import { decodeConfiguration, votersOf } from "./configuration.ts";
 import { controllerLogId } from "./identity.ts";
 import type { Payload } from "./payload.ts";
 import { asksForVote } from "./pending-vote-requests.ts";
@@ -46,7 +46,7 @@ function isStranger(
 ): boolean {
   if (voteFloor?.lastIndex !== 0 || configuration === null) return false;
   const { state, index } = decodeConfiguration(configuration);
-  const isVoter = [...state.voters, ...state.votersOutgoing].includes(from);
+  const isVoter = votersOf(state).includes(from);
   // One that has got its vote since knows of a later commit.
   return state.voters.length <= 2 && !isVoter && known < index;
 }

@@ -13,9 +13,9 @@
 import type { ConfState } from "../../../raft/types.ts";
 import { refuse, type Refusal } from "../../errors.ts";
 import { storageRetryMs } from "../append-quota.ts";
+import { isQuorum, votersOf } from "../configuration.ts";
 import { nodeOf } from "../identity.ts";
 import type { Heartbeat } from "./heartbeat.ts";
-import { isMajority } from "./quiescence.ts";
 
 export class FullDisks {
   readonly #answers: (nodeId: number) => boolean;
@@ -50,8 +50,9 @@ export class FullDisks {
 
   /** Null: a log with these voters may be given records. Cost while no node is full: O(1). */
   refusal(state: ConfState): Refusal | null {
-    if (this.#nodes.size === 0 || isQuorum(state, (nodeId) => this.hasRoom(nodeId))) return null;
-    if (![...state.voters, ...state.votersOutgoing].some((id) => this.has(nodeOf(id)))) return null;
+    if (this.#nodes.size === 0 || isNodeQuorum(state, (nodeId) => this.hasRoom(nodeId)))
+      return null;
+    if (!votersOf(state).some((id) => this.has(nodeOf(id)))) return null;
     const detail =
       "Cannot append: half or more of the partition's replicas have a full or failing disk, or are down";
     return refuse("storage_full", detail, { retryAfterMs: storageRetryMs });
@@ -62,7 +63,7 @@ export class FullDisks {
     state: ConfState,
     leader: { readonly nodeId: number; readonly isFull: boolean },
   ): boolean {
-    return !isQuorum(state, (nodeId) =>
+    return !isNodeQuorum(state, (nodeId) =>
       nodeId === leader.nodeId ? !leader.isFull : this.hasRoom(nodeId),
     );
   }
@@ -71,13 +72,11 @@ export class FullDisks {
   isRefusedBy(leaderNode: number, state: ConfState): boolean {
     const withRoom = this.#toldWithRoom.get(leaderNode);
     if (withRoom === undefined) return false;
-    return !isQuorum(state, (nodeId) =>
+    return !isNodeQuorum(state, (nodeId) =>
       nodeId === leaderNode ? !this.has(nodeId) : withRoom.includes(nodeId),
     );
   }
 }
 
-function isQuorum(state: ConfState, counts: (nodeId: number) => boolean): boolean {
-  const onNode = (id: number): boolean => counts(nodeOf(id));
-  return isMajority(state.voters, onNode) && isMajority(state.votersOutgoing, onNode);
-}
+const isNodeQuorum = (state: ConfState, counts: (nodeId: number) => boolean): boolean =>
+  isQuorum(state, (id) => counts(nodeOf(id)));

@@ -15,6 +15,7 @@
 
 import { newMessage, type RawNode } from "../../../raft/index.ts";
 import type { Message, NodeId } from "../../../raft/types.ts";
+import { isMajority } from "../configuration.ts";
 import { nodeOf } from "../identity.ts";
 import type { Payload } from "../payload.ts";
 import type { Leadership, LeaderTable } from "./leader-table.ts";
@@ -121,11 +122,4 @@ function lacks(
   last: number,
 ): boolean {
   return match < last || state !== "replicate";
-}
-
-/** Of no voters, anybody is. */
-export function isMajority(voters: readonly NodeId[], counts: (id: NodeId) => boolean): boolean {
-  let count = 0;
-  for (const id of voters) if (counts(id)) count += 1;
-  return 2 * count > voters.length || voters.length === 0;
 }

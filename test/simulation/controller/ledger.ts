@@ -5,7 +5,7 @@
 
 import { logIdOf } from "../../../src/cluster/initial-members.ts";
 import { copyOf } from "../../../src/cluster/peer-copies.ts";
-import { votersOf } from "../../../src/cluster/replica-verdict.ts";
+import { votersOf } from "../../../src/consensus/configuration.ts";
 import { Violation } from "../cluster/violation.ts";
 import type { Machine } from "./machine.ts";
 import type { Site } from "./site.ts";
