@@ -57,7 +57,6 @@ export interface PeerView {
   readonly reachedCount: number | undefined;
   /** Waking time since its last heartbeat, ms; Infinity before the first. */
   readonly silentMs: number;
-  readonly oldestFlushMs: number;
   /** Since the newest of our heartbeats that it echoed was sent, ms; unlike waking time it includes our own pauses. */
   readonly unheardMs: number;
   /** It has heard us throughout the last silentMs, so we know of any election that it took part in before. */
@@ -273,7 +272,6 @@ export class FailureDetector {
         isFull: live && heartbeat!.isFull === true,
         reachedCount: heartbeat?.reachedCount,
         silentMs: awake - heardAt,
-        oldestFlushMs: heartbeat?.oldestFlushMs ?? 0,
         unheardMs: nowMs - hearsUsSinceMs,
         isSteady:
           nowMs - hearsUsSinceMs < this.#silenceMs(nodeId) && nowMs - resumedAtMs >= silentMs,

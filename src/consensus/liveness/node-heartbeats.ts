@@ -115,8 +115,9 @@ export class NodeHeartbeats {
     return this.unfit === "lanes" && this.#blocked.isOutboundClear;
   }
 
-  get boots(): Pick<FailureDetector, "bootId" | "bootIdOf"> {
-    return this.#detector;
+  bootIdOf(nodeId: number): number | null {
+    const detector = this.#detector;
+    return nodeId === this.#options.nodeId ? detector.bootId : detector.bootIdOf(nodeId);
   }
 
   get trips(): RoundTrips {

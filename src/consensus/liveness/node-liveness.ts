@@ -13,20 +13,13 @@
 // replica's core does when it is told (hosted-replica.ts).
 
 import type { Message } from "../../../raft/types.ts";
-import type { JournalHealth } from "../../journal/journal.ts";
-import type { InPacket } from "../../transport/transport.ts";
 import { nodeOf } from "../identity.ts";
 import type { Replica } from "../replica.ts";
-import type { PacketWay } from "../wire/packet-kinds.ts";
-import type { Timer, World } from "../../world.ts";
-import type { AgreedClock } from "./agreed-clock.ts";
+import type { Timer } from "../../world.ts";
 import { ElectionThrottle } from "./election-throttle.ts";
-import type { FullDisks } from "./full-disks.ts";
-import type { Leadership, LeaderTable } from "./leader-table.ts";
-import { heartbeatMs, type PeerView } from "./failure-detector.ts";
-import type { UnfitReason } from "./node-health.ts";
-import { NodeHeartbeats } from "./node-heartbeats.ts";
-import type { NodeTable } from "./quiescence.ts";
+import type { Leadership } from "./leader-table.ts";
+import { heartbeatMs } from "./failure-detector.ts";
+import { NodeHeartbeats, type NodeHeartbeatsOptions } from "./node-heartbeats.ts";
 import { timeoutMs } from "./round-trips.ts";
 
 /** Leaderships that are offered at a time, and how long until the next are, ms. */
@@ -49,12 +42,10 @@ export interface LivenessListener {
   nodeChanged(nodeId: number): number | null;
 }
 
-export interface NodeLivenessOptions<R extends LivenessListener> {
-  readonly nodeId: number;
-  readonly world: World;
-  readonly transport: PacketWay;
-  readonly clock: AgreedClock;
-  readonly health: () => Pick<JournalHealth, "state" | "oldestFlushMs">;
+export interface NodeLivenessOptions<R extends LivenessListener> extends Omit<
+  NodeHeartbeatsOptions,
+  "events"
+> {
   /** The replica here with this raft id; null: it is not here. */
   readonly find: (logId: string, raftId: number) => R | null;
   /** The open replica of the log. */
@@ -64,60 +55,30 @@ export interface NodeLivenessOptions<R extends LivenessListener> {
   readonly onReach: (nodeId: number, reached: boolean) => void;
 }
 
-export class NodeLiveness<R extends LivenessListener> implements NodeTable {
+export class NodeLiveness<R extends LivenessListener> extends NodeHeartbeats {
   readonly #options: NodeLivenessOptions<R>;
-  readonly #watch: NodeHeartbeats;
   readonly #pace: ElectionThrottle<R>;
   #elections: Timer | null = null;
   #offers: Timer | null = null;
   #stopped = false;
 
   constructor(options: NodeLivenessOptions<R>) {
-    this.#options = options;
-    const { nodeId, world, transport, clock, health, find } = options;
-    this.#pace = new ElectionThrottle(
-      () => world.random(),
-      () => this.candidateStepMs,
-    );
-    this.#watch = new NodeHeartbeats({
-      nodeId,
-      world,
-      transport,
-      clock,
-      health,
+    super({
+      ...options,
       events: {
         onLeaderGone: (logIds) => this.#onLeaderGone(logIds),
-        onLeaderTold: (row) => find(row.logId, row.member)?.leaderTold(row),
+        onLeaderTold: (row) => options.find(row.logId, row.member)?.leaderTold(row),
         onNode: (node) => this.#onNode(node),
         onReach: options.onReach,
         onFitness: () => this.#offer(),
         onFull: () => this.#onFull(),
       },
     });
-  }
-
-  /** Kept current by the replicas. */
-  get leaders(): LeaderTable {
-    return this.#watch.leaders;
-  }
-
-  get fullDisks(): FullDisks {
-    return this.#watch.fullDisks;
-  }
-
-  /** This node may lead and campaign. */
-  get fit(): boolean {
-    return this.#watch.fit;
-  }
-
-  /** Why it may not; null: it may. */
-  get unfit(): UnfitReason | null {
-    return this.#watch.unfit;
-  }
-
-  /** Unfit only for what it does not receive: its own appends arrive. */
-  get isUnfitToReceive(): boolean {
-    return this.#watch.isUnfitToReceive;
+    this.#options = options;
+    this.#pace = new ElectionThrottle(
+      () => options.world.random(),
+      () => this.candidateStepMs,
+    );
   }
 
   /** Unfit for a flush that may still end. */
@@ -125,21 +86,8 @@ export class NodeLiveness<R extends LivenessListener> implements NodeTable {
     return this.unfit === "flush" && this.#options.health().oldestFlushMs < hungFlushMs;
   }
 
-  live(nodeId: number): boolean {
-    return this.#watch.live(nodeId);
-  }
-
-  /** Lives, and says that it can lead. */
-  canLead(nodeId: number): boolean {
-    return this.#watch.canLead(nodeId);
-  }
-
   isUnfit(nodeId: number): boolean {
     return nodeId === this.#options.nodeId ? !this.fit : this.live(nodeId) && !this.canLead(nodeId);
-  }
-
-  active(nodeId: number): boolean {
-    return this.#watch.active(nodeId);
   }
 
   /** As TripTimes tells it. */
@@ -150,8 +98,7 @@ export class NodeLiveness<R extends LivenessListener> implements NodeTable {
   /** To a node that lives, ms. Cost: O(peers). */
   get longestTripMs(): number {
     let longest = 0;
-    for (const [nodeId, ms] of this.#watch.trips.own)
-      if (ms > longest && this.live(nodeId)) longest = ms;
+    for (const [nodeId, ms] of this.trips.own) if (ms > longest && this.live(nodeId)) longest = ms;
     return longest;
   }
 
@@ -159,29 +106,16 @@ export class NodeLiveness<R extends LivenessListener> implements NodeTable {
     return timeoutMs("candidateStep", this.longestTripMs);
   }
 
-  peers(): PeerView[] {
-    return this.#watch.peers();
-  }
-
-  /** True when the packet was for the watch. */
-  onPacket(packet: InPacket): boolean {
-    return this.#watch.onPacket(packet);
-  }
-
   /** The first connection begins the watch: a node alone has nobody to tell. */
-  onUp(nodeId: number): void {
+  override onUp(nodeId: number): void {
     if (this.#stopped) return;
-    this.#watch.start();
-    this.#watch.onUp(nodeId);
+    this.start();
+    super.onUp(nodeId);
   }
 
   /** Replicas may campaign that had to wait. */
   look(): void {
     this.#onNode(this.#options.nodeId);
-  }
-
-  onDown(nodeId: number): void {
-    this.#watch.onDown(nodeId);
   }
 
   /** For a replica without a core. True: the message is its leader's, and leaderGone() will tell when that one is none. A late
@@ -203,25 +137,19 @@ export class NodeLiveness<R extends LivenessListener> implements NodeTable {
     this.leaders.unfollow(logId);
   }
 
-  stop(): void {
+  override stop(): void {
     this.#stopped = true;
-    this.#watch.stop();
+    super.stop();
     this.#elections?.cancel();
     this.#offers?.cancel();
   }
 
-  bootIdOf(nodeId: number): number | null {
-    const { boots } = this.#watch;
-    return nodeId === this.#options.nodeId ? boots.bootId : boots.bootIdOf(nodeId);
-  }
-
-  metrics(): Readonly<Record<string, number>> {
-    return { ...this.#watch.metrics(), consensus_campaigns_waiting: this.#pace.size };
+  override metrics(): Readonly<Record<string, number>> {
+    return { ...super.metrics(), consensus_campaigns_waiting: this.#pace.size };
   }
 
   #tripsOf(nodeId: number): ReadonlyMap<number, number> | undefined {
-    const { trips } = this.#watch;
-    return nodeId === this.#options.nodeId ? trips.own : trips.of(nodeId);
+    return nodeId === this.#options.nodeId ? this.trips.own : this.trips.of(nodeId);
   }
 
   #onLeaderGone(logIds: readonly string[]): void {
