@@ -183,11 +183,6 @@ export class ClusterState {
   position(name: string): number {
     return countWhile(this.#names, (other) => other < name);
   }
-  /** The topic whose name equals this one up to "." and "_"; null when there is none. */
-  collision(name: string): string | null {
-    return this.#collisions.get(collisionKey(name)) ?? null;
-  }
-
   /** Applies one committed command. `time` is the entry's, the only clock of a state machine. A refusal changes
    *  nothing. */
   apply(command: Command, time: number): Applied {
@@ -395,8 +390,8 @@ export class ClusterState {
     // Kafka's words, to the full stop: Wolverine, MassTransit and many applications look for them instead of the code.
     if (this.#byName.has(name))
       return refuse("topic_already_exists", `Topic '${name}' already exists.`);
-    const other = this.collision(name);
-    if (other === null) return null;
+    const other = this.#collisions.get(collisionKey(name));
+    if (other === undefined) return null;
     const detail = `Cannot create topic ${name}: it collides with ${other}, "." and "_" count as the same`;
     return refuse("invalid_topic_exception", detail);
   }

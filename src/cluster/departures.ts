@@ -17,7 +17,7 @@ import { compareEnds } from "../consensus/vote-floor.ts";
 import { Fault } from "../errors.ts";
 import type { ReplicaState } from "../journal/journal.ts";
 import type { Controller } from "./controller.ts";
-import { placeOf } from "./initial-members.ts";
+import { replicasElsewhere } from "./initial-members.ts";
 import type { StartingNode } from "./older-metadata.ts";
 import { copyOf } from "./peer-copies.ts";
 import { refreshMetadata } from "./refresh-metadata.ts";
@@ -74,11 +74,11 @@ export class Departures {
   /** Of a replica here that is gone. True: what only it has is kept, or ReplicaHost.unkept() names it. False: that is not known
    *  yet. Cost as a rule: a round trip to the nearest replica. */
   async compare(logId: string): Promise<boolean> {
-    const { host, controller } = this.#parts;
+    const { host, controller, nodeId } = this.#parts;
     const log = host.stored(logId);
     if (log === null || log.nextOffset === log.logStart.offset) return true;
     const [own, commit] = [termsOf(log), Math.min(committedIn(log), log.lastIndex)];
-    const asked = this.#presentReplicas(logId);
+    const asked = replicasElsewhere(controller.state, logId, nodeId);
     const answers = await this.#askAll(log, asked);
     if (answers === null) return true;
     const longest = this.#longest(log, answers);
@@ -88,7 +88,7 @@ export class Departures {
     const lacksCommitted = index <= commit && isComparable;
     // By older metadata, those that were asked may have passed the partition on since.
     if (lacksCommitted && !(await refreshMetadata(controller))) return false;
-    const present = this.#presentReplicas(logId);
+    const present = replicasElsewhere(controller.state, logId, nodeId);
     const isSame = present.length === asked.length && present.every((one) => includes(asked, one));
     if (!isSame || host.stored(logId) !== log) return false;
     const why = "has left its partition, which lacks what is committed here, as after a restore";
@@ -96,18 +96,6 @@ export class Departures {
       await host.setAside(logId, { index: Math.max(index, log.logStart.index), why });
     else await host.keepUnconfirmed(log, Math.max(index, commit + 1));
     return true;
-  }
-
-  /** Assigned or leaving, on other members. */
-  #presentReplicas(logId: string): readonly ReplicaIdentity[] {
-    const { controller, nodeId } = this.#parts;
-    const { topicId, partition } = placeOf(logId)!;
-    const topic = controller.state.topicById(topicId);
-    if (topic === null) return [];
-    const leaving = topic.moves.get(partition)?.removing ?? [];
-    return [...topic.assignments[partition], ...leaving].filter(
-      (one) => one.nodeId !== nodeId && controller.state.nodes.has(one.nodeId),
-    );
   }
 
   /** Null, as soon as one of them has the log's last entry. */

@@ -90,6 +90,18 @@ export function partitionOf(
   return { topic, partition: place.partition };
 }
 
+/** The log's wanted voters and leaving replicas, on the members other than that node. */
+export function replicasElsewhere(
+  state: ClusterState,
+  logId: string,
+  nodeId: number,
+): readonly ReplicaIdentity[] {
+  const known = partitionOf(state, logId);
+  const voters = known?.topic.assignments[known.partition] ?? [];
+  const all = [...voters, ...(moveOf(state, logId)?.removing ?? [])];
+  return all.filter((one) => one.nodeId !== nodeId && state.nodes.has(one.nodeId));
+}
+
 export function moveOf(state: ClusterState, logId: string): Reassignment | undefined {
   const known = partitionOf(state, logId);
   return known?.topic.moves.get(known.partition);

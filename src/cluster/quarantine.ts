@@ -37,7 +37,13 @@ import type { ReplicaState } from "../journal/journal.ts";
 import { term } from "../quantities.ts";
 import type { Timer } from "../world.ts";
 import type { Controller } from "./controller.ts";
-import { initialMembersOf, isGone, logIdOf, placeOf } from "./initial-members.ts";
+import {
+  initialMembersOf,
+  isGone,
+  logIdOf,
+  placeOf,
+  replicasElsewhere,
+} from "./initial-members.ts";
 import type { StrandedRecords } from "./stranded-records.ts";
 import type { StartingNode } from "./older-metadata.ts";
 import { askForCopies, copyOf, type PeerCopy } from "./peer-copies.ts";
@@ -426,9 +432,7 @@ export class Quarantine {
     const { topicId, partition } = placeOf(logId)!;
     const { assignments, moves } = state.topicById(topicId)!;
     const move = moves.get(partition);
-    const others = [...assignments[partition], ...(move?.removing ?? [])].filter(
-      (one) => one.nodeId !== nodeId && state.nodes.has(one.nodeId),
-    );
+    const others = replicasElsewhere(state, logId, nodeId);
     const stored = this.#storedOf(logId);
     const raftId = raftIdOf({ nodeId, incarnation: initial.incarnation });
     const configuration = { state: initialConfiguration(initial), index: 0, changes: [] };

@@ -113,8 +113,8 @@ export class Reconciler {
   readonly #leaderless = new Map<string, number>();
   /** Logs whose replica here has damaged rows: opened once, to see whether it takes part. */
   readonly #suspects = new Set<string>();
-  /** Replicas to be replaced, here and on other nodes. */
-  #damaged: (readonly [logId: string, replica: ReplicaIdentity])[] = [];
+  /** Replicas to be replaced, here and on other nodes, by log id. */
+  readonly #damaged = new Map<string, readonly ReplicaIdentity[]>();
   /** When nodes were seen to be removed, monotonic ms. */
   readonly #removalNotices = new Map<number, number>();
   /** The term in which a leader here last refreshed the metadata. */
@@ -140,7 +140,7 @@ export class Reconciler {
       controller.onChange((change) => this.#changed(change)),
       controller.onLeader(() => this.#look(controllerLogId)),
       parts.host.onDamage(({ logId, identity }) => {
-        this.#damaged.push([logId, identity]);
+        this.#damaged.set(logId, [...(this.#damaged.get(logId) ?? []), identity]);
         this.#look(logId);
       }),
     );
@@ -285,11 +285,10 @@ export class Reconciler {
     }
   }
 
-  async #replaceFound(wanted: string): Promise<void> {
-    const found = this.#damaged.filter(([logId]) => logId === wanted);
-    if (found.length === 0) return;
-    this.#damaged = this.#damaged.filter(([logId]) => logId !== wanted);
-    for (const [logId, replica] of found) await this.replaceDamaged(logId, replica);
+  async #replaceFound(logId: string): Promise<void> {
+    const found = this.#damaged.get(logId) ?? [];
+    this.#damaged.delete(logId);
+    for (const replica of found) await this.replaceDamaged(logId, replica);
   }
 
   #isGone(logId: string): boolean {
