@@ -36,3 +36,12 @@ test("an event is the same wherever its text is cut into pieces", () => {
     );
   }
 });
+
+test("a CRLF that two events share is one line end", () => {
+  const render = eventRender("text/plain");
+  const events = ["a\r", "\n b\r", "\n", "\nc"].map((text) =>
+    Buffer.concat([...render([encodeUtf8(text)])]).toString(),
+  );
+  const data = ["a\ndata:", "  b\ndata:", "", "\ndata:c"];
+  expect(events).toEqual(data.map((lines) => `event: data\ndata:${lines}\n\n`));
+});

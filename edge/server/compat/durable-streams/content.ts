@@ -104,7 +104,8 @@ export const needsBase64 = (contentType: string): boolean =>
 
 /** For one connection: the event `data` of each page that has values. */
 export function eventRender(contentType: string): Render {
-  // An append may end in the middle of a character.
+  // An append may end in the middle of a character, or of a CRLF.
+  let isBehindCr = false;
   const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
   function* textsOf(values: readonly Uint8Array[]): Generator<string> {
     if (isJsonType(contentType)) {
@@ -113,7 +114,9 @@ export function eventRender(contentType: string): Render {
       yield "]";
     } else if (needsBase64(contentType)) yield Buffer.concat(values).toString("base64");
     else {
-      const text = decoder.decode(joinBytes(values), { stream: true });
+      const all = decoder.decode(joinBytes(values), { stream: true });
+      const text = isBehindCr && all.startsWith("\n") ? all.slice(1) : all;
+      isBehindCr = all.endsWith("\r");
       yield text.startsWith(" ") ? ` ${text}` : text;
     }
   }
