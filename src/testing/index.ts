@@ -42,8 +42,12 @@ export interface TestBrokerOptions {
 export async function startBroker(options: TestBrokerOptions = {}): Promise<TestBroker> {
   checkOptions("broker", options);
   const setup = setupOf(options);
-  const port = options.port ?? 0;
-  return new TestBroker(setup, await startOn(setup, port));
+  try {
+    return new TestBroker(setup, await startOn(setup, options.port ?? 0));
+  } catch (fault) {
+    if (setup.scratch !== null) rmSync(setup.scratch, { recursive: true, force: true });
+    throw fault;
+  }
 }
 
 /** What stays the same over a restart. */

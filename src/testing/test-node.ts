@@ -27,8 +27,8 @@ export interface TestNodeParts {
   /** Folder of all nodes' folders; null: in memory. */
   readonly folder: string | null;
   readonly settings: Readonly<Record<string, string>>;
-  readonly jobs?: TestJobOptions;
-  readonly corsOrigins?: readonly string[];
+  readonly jobs: TestJobOptions;
+  readonly corsOrigins: readonly string[];
   readonly region: string | null;
   /** For HTTP; 0: a free one. */
   readonly port: number;
@@ -89,12 +89,12 @@ export class TestNode extends TestClient {
    *  others, where no folder tells.
    *  @internal */
   async start(join?: string, peers: readonly Peer[] = []): Promise<void> {
-    const { meeting, place, settings, region, jobs = {}, corsOrigins = [] } = this.#parts;
+    const { meeting, place, settings, region, jobs, corsOrigins } = this.#parts;
     const life = new Life();
     this.#life = life;
     // A member tells others its URL before its door is open: the port is bound first, so that nobody else takes it.
-    let port = this.#port === 0 ? await Port.bind(this.#parts.port) : null;
-    this.#port = port?.port ?? this.#port;
+    let port = this.#port === 0 ? await bind(this.#parts.port) : null;
+    this.#port = port?.served.port ?? this.#port;
     const network = meeting.at(place);
     const started = await startNode({
       storage: this.#storage(life, peers),
@@ -111,14 +111,15 @@ export class TestNode extends TestClient {
         // A start that is repeated has closed it.
         const bound = port;
         port = null;
-        return bound === null ? serve({ ...options, door }) : bound.open({ ...options, door });
+        return bound === null ? serve({ ...options, door }) : bound.open(door);
       },
       version,
       settings,
       jobs,
       corsOrigins,
       world: worldOf(life, this.#parts.world),
-    });
+      // Still ours if the start failed before its door.
+    }).finally(() => port?.served.stop({ graceMs: 0 }));
     if ("heldBy" in started)
       throw new Error(`Cannot start: process ${started.heldBy?.pid ?? "?"} uses ${this.dir ?? ""}`);
     this.#node = started;
@@ -163,32 +164,18 @@ export class TestNode extends TestClient {
 }
 
 /** A bound port whose door comes later. */
-class Port {
-  readonly #served: Served;
-  readonly #gate: { door: ServeOptions["door"] | null };
-
-  static async bind(port: number): Promise<Port> {
-    const gate: { door: ServeOptions["door"] | null } = { door: null };
-    const door: ServeOptions["door"] = {
-      answer: (request) => gate.door?.answer(request) ?? closed,
-      close: () => gate.door?.close(),
-    };
-    return new Port(await serve({ door, world: systemWorld, host: "127.0.0.1", port }), gate);
-  }
-
-  private constructor(served: Served, gate: { door: ServeOptions["door"] | null }) {
-    this.#served = served;
-    this.#gate = gate;
-  }
-
-  get port(): number {
-    return this.#served.port;
-  }
-
-  open({ door }: ServeOptions): Promise<Served> {
-    this.#gate.door = door;
-    return Promise.resolve(this.#served);
-  }
+async function bind(port: number) {
+  let opened: ServeOptions["door"] | undefined;
+  const door: ServeOptions["door"] = {
+    answer: (request) => opened?.answer(request) ?? closed,
+    close: () => opened?.close(),
+  };
+  const served = await serve({ door, world: systemWorld, host: "127.0.0.1", port });
+  const open = (own: ServeOptions["door"]): Promise<Served> => {
+    opened = own;
+    return Promise.resolve(served);
+  };
+  return { served, open };
 }
 
 const closed = { status: 503, headers: {}, body: "The node is starting" };
