@@ -51,9 +51,15 @@ function delayOf(call: RouteContext, rates: readonly RateName[]): number | Refus
 }
 
 /** Between two pieces of a stream: waits for the debt that there is now, or until the caller leaves or the door closes. */
-export async function payDebt(call: RouteContext, rate: RateName, msMax = Infinity): Promise<void> {
-  let leftMs = Math.min(msMax, call.charge(rate, 0));
-  while (leftMs > 0 && !call.services.closing.aborted && !call.context.request.signal.aborted) {
+export async function payDebt(call: RouteContext, rate: RateName): Promise<void> {
+  for await (const _ of waitInDebt(call, rate));
+}
+
+/** payDebt() for who gives signs of life: after each second that leaves a debt, the ms waited so far. The quota may be raised meanwhile. */
+export async function* waitInDebt(call: RouteContext, rate: RateName): AsyncGenerator<number> {
+  for (let [leftMs, waitedMs] = [call.charge(rate, 0), 0]; leftMs > 0; waitedMs += delayMsMax) {
+    if (call.services.closing.aborted || call.context.request.signal.aborted) return;
+    if (waitedMs > 0) yield waitedMs;
     await sleep(call.services.world, Math.min(leftMs, delayMsMax));
     leftMs = Math.min(leftMs - delayMsMax, call.charge(rate, 0));
   }

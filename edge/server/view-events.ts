@@ -5,12 +5,12 @@
 import { encodeUtf8 } from "../../src/bytes/unicode.ts";
 import { refusalOf } from "../../src/errors.ts";
 import type { TailEvent } from "../../src/views/tail.ts";
-import { pause } from "../../src/world.ts";
 import { retryLine, tailTimes } from "../contract/names.ts";
 import type { LiveBody } from "../http/message.ts";
 import { oneLine } from "./record-text.ts";
 import { problemEvent } from "./problem.ts";
 import type { RouteContext } from "./route-context.ts";
+import { waitInDebt } from "./throttling.ts";
 
 type Follow = (signal: AbortSignal) => AsyncIterable<TailEvent | null>;
 
@@ -38,13 +38,11 @@ export function viewEvents(call: RouteContext, follow: Follow): LiveBody {
       if (!line.write(encodeUtf8(text))) await drained.promise;
     };
     const write = async (text: string): Promise<void> => {
-      let debtMs = call.charge("consumer_byte_rate", text.length);
+      call.charge("consumer_byte_rate", text.length);
       await send(text);
-      // A long debt is looked at again each second: the quota may be raised.
-      for (let waitedMs = 1_000; debtMs > 0 && !signal.aborted; waitedMs += 1_000) {
-        await pause(world, Math.min(debtMs, 1_000), signal);
+      for await (const waitedMs of waitInDebt(call, "consumer_byte_rate")) {
+        if (signal.aborted) return;
         if (waitedMs % tailTimes.commentMs === 0) await send(":\n");
-        debtMs = Math.min(debtMs - 1_000, call.charge("consumer_byte_rate", 0));
       }
     };
     const run = async (): Promise<void> => {

@@ -41,7 +41,7 @@ test("a view's tail in debt sends comments, and goes on when the quota is raised
   let [debtMs, text] = [600_000, ""];
   const waiters = { take() {}, leave() {} };
   const services = { world, waiters, closing: new AbortController().signal };
-  const call = { services, context: { request: {} }, charge: () => debtMs };
+  const call = { services, context: { request: new AbortController() }, charge: () => debtMs };
   viewEvents(call as unknown as RouteContext, async function* () {})({
     write: (bytes) => Boolean((text += new TextDecoder().decode(bytes))),
     end: () => void (text += "end"),

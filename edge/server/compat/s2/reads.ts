@@ -9,7 +9,7 @@ import { mediaTypes } from "../../../contract/names.ts";
 import type { HttpAnswer } from "../../../http/message.ts";
 import { readInTurn } from "../../page.ts";
 import { respond } from "../../response-headers.ts";
-import { payDebt } from "../../throttling.ts";
+import { waitInDebt } from "../../throttling.ts";
 import { numberOf, type Call } from "./call.ts";
 import { answerSession, formatOf, isProto, Lingering, streamOf } from "./stream-call.ts";
 import { protoType, sessionType } from "./stream-call.ts";
@@ -22,7 +22,7 @@ const heartbeatMs = 10_000;
 const debtHeartbeatMs = 5_000;
 
 interface Read {
-  readonly call: Call;
+  readonly http: Call["http"];
   readonly reading: Reading;
   readonly lingering: Lingering;
   readonly waitMs: number;
@@ -49,24 +49,19 @@ export async function read(call: Call): Promise<HttpAnswer> {
   const resumed = asEvents ? resumedOf(call) : null;
   const asked = requestOf(call, resumed);
   const request = inFrames || asEvents ? asked : ofOneBatch(asked);
-  const { waitMs } = request;
   const stream = await streamOf(call, "read");
   const reading = await Reading.open(call.s2.streams.open(stream).log, request);
-  const batches = batchesOf({
-    call,
-    reading,
-    waitMs,
-    lingering: new Lingering(call, "read", stream),
-  });
+  const lingering = new Lingering(call, "read", stream);
+  const session = { http, reading, lingering, waitMs: request.waitMs };
   if (inFrames)
-    return answerSession(call, framesOf(batches), { type: sessionType, failure: terminalFrameOf });
+    return answerSession(call, framesOf(session), { type: sessionType, failure: terminalFrameOf });
   if (asEvents)
-    return answerSession(call, eventsOf(batches, { call, reading, format, resumed }), {
+    return answerSession(call, eventsOf(session, format, resumed), {
       type: mediaTypes.events,
       failure: ({ body }) => Buffer.from(`event: error\ndata: ${JSON.stringify(body)}\n\n`),
     });
   let batch: ReadBatch = { records: [] };
-  for await (batch of batches) if (batch.records.length > 0) break;
+  for await (batch of batchesOf(session)) if (batch.records.length > 0) break;
   if (!isProto(accept)) return http.text(200, batchAsJson(batch, format));
   return respond(http.context, { status: 200, type: protoType }, batchAsProto(batch));
 }
@@ -112,13 +107,7 @@ function resumedOf({ http }: Call): Resumed | null {
 
 /** Until a bound is reached, or no record has come for waitMs. An empty batch is a sign of life, with the tail: when that is
  *  first reached, and while nothing comes. */
-async function* batchesOf({
-  call,
-  reading,
-  lingering,
-  waitMs,
-}: Read): AsyncGenerator<ReadBatch, void> {
-  const { http } = call;
+async function* batchesOf({ http, reading, lingering, waitMs }: Read): AsyncGenerator<ReadBatch> {
   const { world, metrics } = http.services;
   const { signal } = lingering;
   /** Monotonic ms; null: the tail is not reached yet. */
@@ -140,20 +129,18 @@ async function* batchesOf({
     if (isFirstAtTail || (until !== null && count > 0)) until = world.monotonic() + waitMs;
     if (tail !== undefined && world.monotonic() >= until!) return;
     if (isFirstAtTail || count === 0) yield { records: [], tail };
-    for (let debtMs = http.charge("consumer_byte_rate", 0); debtMs > 0;) {
-      await payDebt(http, "consumer_byte_rate", Math.min(debtMs, debtHeartbeatMs));
-      lingering.check();
-      debtMs = Math.min(debtMs - debtHeartbeatMs, http.charge("consumer_byte_rate", 0));
-      // No tail while it is behind: the SDKs would take that for having caught up.
-      if (debtMs > 0) yield { records: [], tail };
-    }
+    // No tail while it is behind: the SDKs would take that for having caught up.
+    for await (const waitedMs of waitInDebt(http, "consumer_byte_rate"))
+      if (waitedMs % debtHeartbeatMs === 0) yield { records: [], tail };
+    lingering.check();
     // One append may wake thousands, and batches may come out of memory without end.
     await http.step();
   }
 }
 
-async function* framesOf(batches: AsyncIterable<ReadBatch>): AsyncGenerator<Uint8Array, void> {
-  for await (const batch of batches) yield emptying(batch, () => frameOf(batchAsProto(batch)));
+async function* framesOf(session: Read): AsyncGenerator<Uint8Array, void> {
+  for await (const batch of batchesOf(session))
+    yield emptying(batch, () => frameOf(batchAsProto(batch)));
 }
 
 /** What `encode` gives. A generator keeps its last batch while it waits, and nobody counts that. */
@@ -163,19 +150,12 @@ function emptying({ records }: ReadBatch, encode: () => Uint8Array): Uint8Array 
   return bytes;
 }
 
-async function* eventsOf(
-  batches: AsyncIterable<ReadBatch>,
-  {
-    call,
-    reading,
-    format,
-    resumed,
-  }: Pick<Read, "call" | "reading"> & { format: Format; resumed: Resumed | null },
-): AsyncGenerator<Uint8Array, void> {
-  for await (const batch of batches) {
+async function* eventsOf(session: Read, format: Format, resumed: Resumed | null) {
+  const { http, reading } = session;
+  for await (const batch of batchesOf(session)) {
     const last = batch.records.at(-1)?.seq_num;
     if (last === undefined) {
-      const ping = { timestamp: call.http.services.world.now(), tail: batch.tail };
+      const ping = { timestamp: http.services.world.now(), tail: batch.tail };
       yield Buffer.from(`event: ping\ndata: ${JSON.stringify(ping)}\n\n`);
       continue;
     }
