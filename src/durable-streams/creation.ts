@@ -93,12 +93,7 @@ async function make(parts: Parts, wish: Wish): Promise<Stream | null> {
     await parts.lifetimes.delete(creating).catch(() => undefined);
     throw fault;
   }
-  const isLive = await catalog.change((table) => {
-    const current = table.streams.get(path);
-    const isWaiting = current?.topicId === topicId && current.state === "creating";
-    return isWaiting ? [rows.stream(path, live())] : [];
-  });
-  return isLive ? live() : null;
+  return (await parts.lifetimes.makeLive(creating)) ? live() : null;
 }
 
 function settingsOf(wish: Wish, source: Stream | undefined) {

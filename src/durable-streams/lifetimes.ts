@@ -62,7 +62,7 @@ export class Lifetimes {
       // Its topic may only seem to be gone.
       granted(await this.#broker.cluster.catchUp());
       if (stream.state === "deleted") await this.#remove(stream);
-      else if (await this.#isMade(stream)) await this.#makeLive(stream);
+      else if (await this.#isMade(stream)) await this.makeLive(stream);
       else await this.#mark(stream, (current) => this.#isOver(current));
     }
   }
@@ -116,7 +116,8 @@ export class Lifetimes {
     return bounds.highWatermark > 0;
   }
 
-  #makeLive({ path, topicId }: Stream): Promise<boolean> {
+  /** False: its row no longer says "creating". */
+  makeLive({ path, topicId }: Stream): Promise<boolean> {
     return this.#catalog.change(({ streams }) => {
       const current = streams.get(path);
       if (current?.topicId !== topicId || current.state !== "creating") return [];

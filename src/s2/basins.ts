@@ -55,7 +55,7 @@ export class Basins {
   }
 
   /** With its streams. What a failure leaves is finished by another call, or by a sweep. `check` may throw for a stream. */
-  async delete(name: string, check: (stream: string) => void = () => undefined): Promise<void> {
+  async delete(name: string, check: (stream: string) => void): Promise<void> {
     await this.#catalog.change((table) => {
       const before = table.basin(name);
       for (const stream of table.streams.get(name)?.keys() ?? []) check(stream);

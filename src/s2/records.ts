@@ -86,9 +86,6 @@ export function checkHeaderCount(count: number): void {
     throw s2Error("invalid", `A batch has ${batchHeadersMax} headers at most`);
 }
 
-const headerCountOf = ({ records }: AppendInput): number =>
-  records.reduce((sum, { headers }) => sum + headers.length, 0);
-
 /** The input, if it is within S2's limits. Throws `invalid`. */
 export function checked(input: AppendInput): AppendInput {
   const { records, fencingToken = "" } = input;
@@ -98,7 +95,7 @@ export function checked(input: AppendInput): AppendInput {
     const wanted = `1 to ${recordsMax} records of ${bytesMax} metered bytes at most`;
     throw s2Error("invalid", `A batch has ${wanted}, got ${records.length} of ${bytes}`);
   }
-  checkHeaderCount(headerCountOf(input));
+  checkHeaderCount(records.reduce((sum, { headers }) => sum + headers.length, 0));
   if (Buffer.byteLength(fencingToken) > tokenBytesMax)
     throw s2Error("invalid", `A fencing token has ${tokenBytesMax} bytes at most`);
   for (const record of records) {

@@ -2,7 +2,7 @@
 
 import { unreachable } from "../../../../src/assert.ts";
 import type { Wish } from "../../../../src/durable-streams/creation.ts";
-import type { Append, Producer } from "../../../../src/durable-streams/head.ts";
+import type { Producer } from "../../../../src/durable-streams/head.ts";
 import {
   checkedPath,
   mediaTypeOf,
@@ -74,7 +74,7 @@ export async function appendToStream({ http, durable, path }: Call): Promise<Htt
   if (contentType === null) throw invalid("An append needs a Content-Type");
   if (mediaTypeOf(contentType) !== mediaTypeOf(stream.contentType)) {
     const extent = await durable.streams.extentOf(stream);
-    if (extent.isClosed) return answer(http, { kind: "closed", ...extent }, marks);
+    if (extent.isClosed) return answer(http, { kind: "closed", ...extent }, null);
     throw new Rejection(
       "CONTENT_TYPE_MISMATCH",
       `${path} has ${stream.contentType}, got ${contentType}`,
@@ -83,12 +83,8 @@ export async function appendToStream({ http, durable, path }: Call): Promise<Htt
   const values = await valuesOf(http, body, contentType);
   demand(http, "write", path);
   if (body.length > 0 && values.length === 0) throw invalid("An empty list appends nothing");
-  return answer(
-    http,
-    await durable.streams.append(stream, { ...marks, values }),
-    marks,
-    values.length,
-  );
+  const outcome = await durable.streams.append(stream, { ...marks, values });
+  return answer(http, outcome, marks.producer, values.length);
 }
 
 export async function deleteStream({ http, durable, path }: Call): Promise<HttpAnswer> {
@@ -98,12 +94,7 @@ export async function deleteStream({ http, durable, path }: Call): Promise<HttpA
   return bare(http, 204);
 }
 
-function answer(
-  http: RouteContext,
-  outcome: Outcome,
-  { producer }: Pick<Append, "producer">,
-  count = 0,
-) {
+function answer(http: RouteContext, outcome: Outcome, producer: Producer | null, count = 0) {
   const tell = (name: string, number: number | null | undefined): void => {
     if (typeof number === "number") http.setHeader(name, String(number));
   };

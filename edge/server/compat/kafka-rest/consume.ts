@@ -64,12 +64,7 @@ async function findInTurn(consumer: Consumer): Promise<Found | null> {
   const found = await find(consumer);
   const waiting = takeGroupTurn(consumer.http, weightOf(consumer, found));
   // No await: this function would keep what it found alive.
-  return waiting?.then(throwIfRefused) ?? found;
-}
-
-function throwIfRefused(refusal: Refusal | null): null {
-  if (refusal !== null) throw faultOf(refusal);
-  return null;
+  return waiting?.then(granted) ?? found;
 }
 
 function weightOf({ http }: Consumer, { instance: { reads }, standing }: Found): number {
