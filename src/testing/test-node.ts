@@ -94,6 +94,8 @@ export class TestNode extends TestClient {
     this.#life = life;
     // A member tells others its URL before its door is open: the port is bound first, so that nobody else takes it.
     let port = this.#port === 0 ? await bind(this.#parts.port) : null;
+    // Still ours if the start fails before its door.
+    await using _ = { [Symbol.asyncDispose]: async () => await port?.served.stop({ graceMs: 0 }) };
     this.#port = port?.served.port ?? this.#port;
     const network = meeting.at(place);
     const started = await startNode({
@@ -118,8 +120,7 @@ export class TestNode extends TestClient {
       jobs,
       corsOrigins,
       world: worldOf(life, this.#parts.world),
-      // Still ours if the start failed before its door.
-    }).finally(() => port?.served.stop({ graceMs: 0 }));
+    });
     if ("heldBy" in started)
       throw new Error(`Cannot start: process ${started.heldBy?.pid ?? "?"} uses ${this.dir ?? ""}`);
     this.#node = started;

@@ -119,12 +119,12 @@ test("an option that is undefined is left out", async () => {
   expect(broker.port).toBeGreaterThan(0);
 });
 
+const listen = (port: number) => Bun.listen({ hostname: "127.0.0.1", port, socket: { data() {} } });
+
 test.each([startBroker, startCluster])(
   "%p that fails leaves no folder and no port",
   async (start) => {
     using own = ownTmpdir();
-    const listen = (port: number) =>
-      Bun.listen({ hostname: "127.0.0.1", port, socket: { data() {} } });
     const free = listen(0);
     const options = { storage: "disk", port: free.port, settings: { nope: "1" } } as const;
     free.stop();
