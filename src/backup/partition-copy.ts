@@ -11,7 +11,6 @@
 import { int64At } from "../bytes/big-endian.ts";
 import { crc32c } from "../bytes/crc32c.ts";
 import { joinBytes } from "../bytes/join.ts";
-import { isJump } from "../quantities.ts";
 import { faultOf } from "../errors.ts";
 import { committedBatches } from "../mirror/committed-batches.ts";
 import {
@@ -20,6 +19,7 @@ import {
   refuseDoubt,
   type AbortedTransaction,
 } from "../partition/aborted-transactions.ts";
+import { isJump } from "../quantities.ts";
 import {
   baseOffsetAt,
   field,

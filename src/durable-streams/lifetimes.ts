@@ -8,9 +8,9 @@
 
 import type { Fold } from "../broker/folded-log.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
-import { jumpOffsetsMin } from "../quantities.ts";
 import { faultOf, granted } from "../errors.ts";
 import { forNobody } from "../leaving.ts";
+import { jumpOffsetsMin } from "../quantities.ts";
 import { sharedRun } from "../shared-run.ts";
 import type { World } from "../world.ts";
 import { rows, type CatalogTable, type Stream } from "./catalog-table.ts";

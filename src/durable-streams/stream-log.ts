@@ -7,9 +7,9 @@
 import type { RecordVerbs } from "../broker/broker.ts";
 import { appendIfEndsAt, appendMs } from "../broker/conditional-append.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
-import { isJump } from "../quantities.ts";
 import { Fault, faultOf, granted } from "../errors.ts";
 import { limits } from "../limits.ts";
+import { isJump } from "../quantities.ts";
 import { batchBytes, type NewRecord } from "../records/batch-builder.ts";
 import { openRecords, type RecordCursor } from "../records/record-iterator.ts";
 import { sharedRun } from "../shared-run.ts";

@@ -7,8 +7,8 @@
 //
 // Promise: compaction and retention raise no alarm. Left to others: changes of owner (tails.ts).
 
-import { isJump } from "../quantities.ts";
 import { granted } from "../errors.ts";
+import { isJump } from "../quantities.ts";
 import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../records/batch-layout.ts";
 import { isSameRecord, lookInto, readNow, type Fingerprint, type Place } from "./fingerprints.ts";
 import type { MirrorParts } from "./site.ts";

@@ -7,8 +7,8 @@
 // for ten minutes; the copy stays.
 
 import type { Broker } from "../broker/broker.ts";
-import { isJump } from "../quantities.ts";
 import { Fault } from "../errors.ts";
+import { isJump } from "../quantities.ts";
 import { tags, trustMsOf } from "../streams/runtime/changelog-format.ts";
 import { Bell } from "../streams/runtime/waiting.ts";
 import { nextTurn, pause, type World } from "../world.ts";

@@ -4,7 +4,6 @@
 // file may lag the changelog, and never leads it. So there is nothing to roll back after a crash, and it may be deleted.
 
 import { rmSync, statSync } from "node:fs";
-import { isJump } from "../../quantities.ts";
 import { hasCode, unless } from "../../jobs/client-errors.ts";
 import { fromArray, toArray } from "../../dataflow/key-bytes.ts";
 import { restoreRow } from "../../dataflow/state.ts";
@@ -12,6 +11,7 @@ import { SqliteStore } from "../../dataflow/store/sqlite.ts";
 import type { Rows } from "../../dataflow/store/store.ts";
 import { Fault, isDamaged } from "../../errors.ts";
 import { openSqlite, type Connection, type SqlValue } from "../../journal/sqlite.ts";
+import { isJump } from "../../quantities.ts";
 import { pause, type World } from "../../world.ts";
 import { tags, textOf, type ChangelogRecord, type EpochEnd } from "./changelog-format.ts";
 import type { Changelog, ChangelogPage } from "./changelog.ts";
