@@ -13,7 +13,7 @@ import { tags, trustMsOf } from "../streams/runtime/changelog-format.ts";
 import { Bell } from "../streams/runtime/waiting.ts";
 import { nextTurn, pause, type World } from "../world.ts";
 import type { Copy, LoggedRecord } from "./copy.ts";
-import { isGone, readPages, type LogPage } from "./log-pages.ts";
+import { hasLost, isGone, readPages, type LogPage } from "./log-pages.ts";
 import { TooNarrow } from "./rows.ts";
 
 export interface FollowerParts {
@@ -161,18 +161,24 @@ export class Follower {
       waitMs: Math.min(20_000, Math.ceil(this.trustMs / 2)),
       signal: closing,
     });
+    const isAhead = await this.#isAhead(pages);
     if (this.isDeleted || !this.#isTrusted) return;
-    if (pages.some((page) => this.#hasJumped(page))) return await begin();
+    if (isAhead) return await begin();
     this.#logEnds = pages.map(({ endOffset }, at) => Math.max(endOffset, this.#logEnds[at] ?? 0));
     for (const page of pages) if (!(await this.#apply(page))) return;
     if (pages.every(({ nextOffset, endOffset }) => nextOffset >= endOffset))
       this.copy.sawEnd(sighting());
   }
 
-  /** Since the page before, as behind every loss: the copy may have rows that the log has not. */
-  #hasJumped({ partition, endOffset }: LogPage): boolean {
-    const offset = this.copy.offsets[partition];
-    return offset > 0 && isJump(endOffset - (this.#logEnds[partition] ?? offset));
+  /** The copy has rows that the log has lost. Costs a read where offsets have jumped since the page before, as behind every loss. */
+  async #isAhead(pages: readonly LogPage[]): Promise<boolean> {
+    const { broker, topic } = this.#parts;
+    for (const { partition, endOffset } of pages) {
+      const offset = this.copy.offsets[partition] - 1;
+      const hasJumped = offset >= 0 && isJump(endOffset - (this.#logEnds[partition] ?? offset));
+      if (hasJumped && (await hasLost(broker, { topic, partition, offset }))) return true;
+    }
+    return false;
   }
 
   /** False: the copy is elsewhere now. */

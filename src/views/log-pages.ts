@@ -4,6 +4,8 @@ import { catchUpWith } from "../broker/late-metadata.ts";
 import type { Broker, TopicView } from "../broker/broker.ts";
 import { granted } from "../errors.ts";
 import { limits } from "../limits.ts";
+import { isJump } from "../quantities.ts";
+import { nextOffsetAt } from "../records/batch-layout.ts";
 import { isControlAt } from "../records/control-batch.ts";
 import { incarnationOf } from "../records/incarnation.ts";
 import { openRecords } from "../records/record-iterator.ts";
@@ -58,6 +60,23 @@ export async function readPages(
       const { partition, batches, lastStableOffset } = granted(part);
       return { partition, ...recordsIn(batches, offsets[partition]), endOffset: lastStableOffset };
     });
+  } finally {
+    response.release();
+  }
+}
+
+/** Whether a jump has taken the place of this offset. Not if it is damaged: nothing can be made anew from that. */
+export async function hasLost(
+  broker: Broker,
+  place: { readonly topic: string; readonly partition: number; readonly offset: number },
+): Promise<boolean> {
+  const wanted = { positions: [{ ...place, maxBytes: 1 }], maxBytes: 1, minBytes: 1, maxWaitMs: 0 };
+  const response = granted(await broker.records.fetch(wanted));
+  try {
+    const [part] = response.partitions;
+    if (!part.ok && part.code === "storage_damaged") return false;
+    const batch = granted(part).batches.at(0);
+    return batch === undefined || isJump(nextOffsetAt(batch, 0) - place.offset);
   } finally {
     response.release();
   }

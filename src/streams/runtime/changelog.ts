@@ -13,10 +13,11 @@ import type {
   ReadRecord,
   Topic,
 } from "../../../edge/client/client.ts";
-import { hasCode } from "../../jobs/client-errors.ts";
+import { hasCode, unless } from "../../jobs/client-errors.ts";
 import { Fault } from "../../errors.ts";
 import { limits } from "../../limits.ts";
 import { PageSize } from "../../page-size.ts";
+import { isJump } from "../../quantities.ts";
 import { CursorWriter } from "../../records/cursor.ts";
 import type { World } from "../../world.ts";
 import {
@@ -28,7 +29,7 @@ import {
 import { isAtEnd, pageBytes } from "./input-topic.ts";
 
 export interface ChangelogPage {
-  readonly records: readonly ChangelogRecord[];
+  readonly records: readonly (ChangelogRecord & { readonly offset: number })[];
   readonly nextOffset: number;
   readonly highWatermark: number;
   /** It reaches the end of what is committed. */
@@ -111,6 +112,12 @@ export class Changelog {
     return receipts.at(-1)!.offset + 1;
   }
 
+  /** Whether a jump has taken the place of the record at this offset. Not if it is damaged: nothing can be made anew from that. */
+  async hasLost(world: World, offset: number, signal: AbortSignal): Promise<boolean> {
+    const page = await this.page(world, offset, signal).catch(unless("storage_damaged"));
+    return page !== null && isJump((page.records.at(0)?.offset ?? Infinity) - offset);
+  }
+
   async page(world: World, offset: number, signal: AbortSignal): Promise<ChangelogPage> {
     const cursor = new CursorWriter(this.topicId, "some").write([
       { partition: this.partition, offset },
@@ -177,9 +184,13 @@ export async function topicOrNew(
   }
 }
 
-function recordOf(record: ReadRecord): ChangelogRecord {
-  const { key, keyBase64, value, valueBase64 } = record.toJSON();
-  return { key: bytesOf(key, keyBase64) ?? Buffer.alloc(0), value: bytesOf(value, valueBase64) };
+function recordOf(record: ReadRecord): ChangelogPage["records"][number] {
+  const { key, keyBase64, value, valueBase64, offset } = record.toJSON();
+  return {
+    key: bytesOf(key, keyBase64) ?? Buffer.alloc(0),
+    value: bytesOf(value, valueBase64),
+    offset,
+  };
 }
 
 function bytesOf(

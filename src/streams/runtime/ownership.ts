@@ -223,10 +223,11 @@ export class Ownership {
     };
     const kept = [...own, jsonRecord(tags.end, end)];
     const { file, over } = this.#parts;
-    const mayLead = (signal: AbortSignal) => file.mayLead(this.#changelog, signal);
-    if (await withDeadline(this.#task.world, { ms: commitMsMax, signal: over }, mayLead))
-      throw new EpochRefused();
     if ((await this.#task.mayGoOn?.()) === false) this.#task.signal.throwIfAborted();
+    // Only now: that wait may have lasted through a recovery.
+    const mayBeAhead = (signal: AbortSignal) => file.mayBeAhead(this.#changelog, signal);
+    if (await withDeadline(this.#task.world, { ms: commitMsMax, signal: over }, mayBeAhead))
+      throw new EpochRefused();
     let offset = 0;
     for (const commit of commitsOf({ rows: [...rows, ...kept], outputs }))
       offset = await this.#send(commit);

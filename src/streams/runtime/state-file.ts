@@ -23,6 +23,8 @@ interface Reach {
   readonly restoredAt?: number | undefined;
   /** Of the first record that is not in it. */
   readonly offset: number;
+  /** Of the last record that is; markers and jumps may follow it. Older files lack it. */
+  readonly lastOffset?: number;
   /** Of the last page that was read. Older files lack it. */
   readonly highWatermark?: number;
   /** When it last reached the changelog's end, or was empty; ms since the Unix epoch. */
@@ -118,7 +120,7 @@ export class StateFile {
   }
 
   /** A recovery fences nobody, so an owner that was idle meanwhile would build on lost epochs. Costs a read after a quiet time. */
-  async mayLead(changelog: Changelog, signal: AbortSignal): Promise<boolean> {
+  async mayBeAhead(changelog: Changelog, signal: AbortSignal): Promise<boolean> {
     const reach = this.#reach.get("")!;
     if (this.#world.now() - reach.endSeenAt < quietMsMax) return false;
     const page = await changelog
@@ -130,7 +132,8 @@ export class StateFile {
   /** The log has taken the store's changes and these records, up to the offset. */
   acknowledged(records: readonly ChangelogRecord[], offset: number): void {
     for (const { key, value } of records) this.#own.set(fromArray(key), value ?? undefined);
-    this.#reach.set("", { ...this.#reach.get("")!, offset, endSeenAt: this.#world.now() });
+    const reached = { offset, lastOffset: offset - 1, endSeenAt: this.#world.now() };
+    this.#reach.set("", { ...this.#reach.get("")!, ...reached });
   }
 
   /** Between epochs. */
@@ -198,7 +201,9 @@ export class StateFile {
     let count = 0;
     const pages = changelog.read(this.#world, reach.offset, signal);
     for await (const page of pages) {
-      if (hasJumped(reach, page)) {
+      const last = reach.lastOffset ?? Math.max(0, reach.offset - 1);
+      // A jump alone is no reason: the file may be all that is left of older records that are damaged.
+      if (hasJumped(reach, page) && (await changelog.hasLost(this.#world, last, signal))) {
         this.discard();
         return await this.#readOn(changelog, signal);
       }
@@ -207,7 +212,14 @@ export class StateFile {
         if (key[0] === tags.state) restoreRow(this.#store, { key: key.subarray(1), value });
         else if (key[0] !== tags.view) this.#own.set(fromArray(key), value ?? undefined);
       }
-      reach = { ...reach, offset: nextOffset, highWatermark, ...(isLast && sighting()) };
+      const lastOffset = records.at(-1)?.offset ?? last;
+      reach = {
+        ...reach,
+        offset: nextOffset,
+        lastOffset,
+        highWatermark,
+        ...(isLast && sighting()),
+      };
       this.#reach.set("", reach);
       count += records.length;
       this.writeIfDue();

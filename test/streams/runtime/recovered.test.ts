@@ -1,7 +1,7 @@
 // What has applied records of a changelog that a recovery then gives up.
 
-import { expect, test } from "bun:test";
-import { cpSync, rmSync } from "node:fs";
+import { expect, mock, test } from "bun:test";
+import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { journalFolder } from "../../../src/node/data-folder.ts";
 import { writeOrder } from "../../../src/node/recovering.ts";
@@ -14,7 +14,7 @@ import { dealtWith, Rig, until } from "./rig.ts";
 const made = app("bank");
 made.stream("in").groupByKey().count().view("counts");
 
-test.each(["stopped", "idle"])("a view and its app, %s, forget the lost epochs", async (how) => {
+test.each(["stopped", "idle", "held"])("a view and its %s app forget lost epochs", async (how) => {
   using folder = newFolder();
   const [dir, behind] = ["node", "behind"].map((name) => join(folder.path, name));
   await using rig = await Rig.start({ storage: { dir } });
@@ -24,13 +24,20 @@ test.each(["stopped", "idle"])("a view and its app, %s, forget the lost epochs",
   let passedMs = 0;
   const world = { ...systemWorld, now: () => systemWorld.now() + passedMs };
   await broker.send("in", { key: "kept", value: 1 });
-  const task = rig.run({ graph: made.graph, world });
+  const mayGoOn = mock(() => Promise.resolve(true));
+  const task = rig.run({ graph: made.graph, world, mayGoOn });
   await dealtWith(task, 1);
   cpSync(journalFolder(dir), behind, { recursive: true });
   await broker.send("in", { key: "lost", value: 1 });
   await dealtWith(task, 2);
   expect(await rows()).toHaveLength(2);
   if (how === "stopped") await task.stop();
+  const hold = Promise.withResolvers<boolean>();
+  if (how === "held") {
+    mayGoOn.mockClear().mockReturnValue(hold.promise);
+    await broker.send("in", { key: "lost", value: 1 });
+    await until("its commit waits", () => mayGoOn.mock.calls.length > 0);
+  }
 
   const topics = await Promise.all(
     ["in", "bank-changelog"].map((name) => client.admin.describeTopic(name)),
@@ -44,9 +51,48 @@ test.each(["stopped", "idle"])("a view and its app, %s, forget the lost epochs",
   passedMs = 60_000;
 
   const recovered = await rows();
+  hold.resolve(true);
   if (how === "stopped") rig.run({ graph: made.graph });
   await broker.send("in", { key: "lost", value: 1 });
   await until("the new row", async () => "lost" in (await rig.rows("counts")));
   const [kept, lost] = ["kept", "lost"].map((key) => ({ key, value: 1 }));
   expect([recovered, await rows()]).toEqual([[kept], [kept, lost]]);
 });
+
+test.each(["first", "last"])(
+  "they outlive a jump that takes nothing, and a bad %s epoch",
+  async (bad) => {
+    using folder = newFolder();
+    const storage = { dir: folder.path };
+    await using rig = await Rig.start({ storage });
+    const { broker, client } = rig;
+    const bank = app("bank");
+    bank
+      .stream("in")
+      .groupBy((value) => `${String(value)} row`)
+      .count()
+      .view("counts");
+    const { graph } = bank;
+    const view = async () => (await broker.fetch("/v1/views/counts")).json();
+    await broker.send("in", { value: '"first"' });
+    const task = rig.run({ graph });
+    await dealtWith(task, 1);
+    await broker.send("in", { value: '"last"' });
+    await dealtWith(task, 2);
+    await view();
+    await task.stop();
+
+    const { topicId } = await client.admin.describeTopic("bank-changelog");
+    await broker.stop();
+    const wal = join(journalFolder(folder.path), "wal-0000000001");
+    const bytes = readFileSync(wal);
+    writeFileSync(wal, bytes.with(bytes.indexOf(`${bad} row`), 0));
+    const alone = [[`${topicId}/0`, 1] as const];
+    writeOrder(folder.path, { recovery: 0, alone, stay: null, othersStay: true });
+    await using _ = await startBroker({ storage, port: broker.port });
+
+    await broker.send("in", { value: '"first"' });
+    await dealtWith(rig.run({ graph }), 1);
+    expect(await view()).toMatchObject({ rows: [{ value: 2 }, { value: 1 }] });
+  },
+);
