@@ -69,7 +69,7 @@ test.each(["first", "last"])(
     const bank = app("bank");
     bank
       .stream("in")
-      .groupBy((value) => `${String(value)} row`)
+      .groupBy((value) => `${value as string} row`)
       .count()
       .view("counts");
     const { graph } = bank;
