@@ -15,11 +15,12 @@ export const termsToSkipMax = 1_000;
 /** Skipped where a log goes on without its end: Kafka's clients refuse a leader epoch below one that they have seen. What is lost may
  *  have held the elections of many restarts, each of which skips terms. 31 bits of epoch last for 20,000 losses. */
 export const termsBehindLoss = 100 * termsToSkipMax;
-/** The shortest jump of offsets behind any loss: that behind a disk's lost writes. A recovery's is longer. */
-export const jumpOffsetsMin = 100_000_000;
+/** How far offsets go on behind a loss of unknown size: more than the records of a flat file, however small and well compressed.
+ *  No jump is shorter. */
+export const offsetsSkipped = 100_000_000;
 /** Whether so many offsets without records are a jump, or what is left of one behind the offsets that were lost. Compaction leaves
  *  batches without records too, but none that spans more than a producer has written at once. */
-export const isJump = (offsets: number): boolean => offsets >= jumpOffsetsMin / 2;
+export const isJump = (offsets: number): boolean => offsets >= offsetsSkipped / 2;
 /** Node-local number given once to (log id, incarnation) and never reused; 0 is the controller. */
 export type LocalReplicaId = number & { readonly __replica: never };
 

@@ -10,7 +10,7 @@ import type { Fold } from "../broker/folded-log.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { faultOf, granted } from "../errors.ts";
 import { forNobody } from "../leaving.ts";
-import { jumpOffsetsMin } from "../quantities.ts";
+import { offsetsSkipped } from "../quantities.ts";
 import { sharedRun } from "../shared-run.ts";
 import type { World } from "../world.ts";
 import { rows, type CatalogTable, type Stream } from "./catalog-table.ts";
@@ -172,5 +172,5 @@ export class Lifetimes {
 /** The catalog's offsets have jumped since the stream's row was written, as they do behind every loss. */
 function mayLackRenewals({ state, offset }: Fold<CatalogTable>, stream: Stream): boolean {
   if (stream.state !== "live" || stream.ttlSeconds === null) return false;
-  return offset - state.streamOffsets.get(stream.path)! >= jumpOffsetsMin;
+  return offset - state.streamOffsets.get(stream.path)! >= offsetsSkipped;
 }

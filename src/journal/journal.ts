@@ -10,7 +10,7 @@
 import type { Durations } from "../durations.ts";
 import type { Slice } from "../bytes/slab.ts";
 import {
-  jumpOffsetsMin,
+  offsetsSkipped,
   type LogIndex,
   type Offset,
   type LocalReplicaId,
@@ -31,10 +31,7 @@ export const entryKinds = {
 } as const;
 export type EntryKind = (typeof entryKinds)[keyof typeof entryKinds];
 
-/** How far offsets go on behind a loss of unknown size: more than the records of a flat file, however small and well compressed. */
-export const offsetsSkipped = jumpOffsetsMin;
-
-/** The same for a log whose end was lost again and again: a loss may have held the jump behind the one before. One batch spans 2^31. */
+/** offsetsSkipped for a log whose end was lost again and again: a loss may have held the jump behind the one before. One batch spans 2^31. */
 export const offsetsBehindLoss = ({ lossesAtEnd }: Pick<ReplicaState, "lossesAtEnd">): number =>
   offsetsSkipped * Math.min(Math.max(lossesAtEnd, 1), 21);
 

@@ -8,7 +8,14 @@
 // gone. Left to others: whether it is wanted (node/accept-loss.ts), keeping such a log from its former peers (node/salvaged-member.ts).
 
 import { Fault, isDamaged } from "../errors.ts";
-import { localReplicaId, logIndex, offset, term, termsBehindLoss } from "../quantities.ts";
+import {
+  localReplicaId,
+  logIndex,
+  offset,
+  offsetsSkipped,
+  term,
+  termsBehindLoss,
+} from "../quantities.ts";
 import type { LogIndex } from "../quantities.ts";
 import type { Outcomes } from "../records/loss-batch.ts";
 import type { World } from "../world.ts";
@@ -25,7 +32,6 @@ import type { LogRow } from "./frame.ts";
 import {
   firstWholeIndex,
   isCleaned,
-  offsetsSkipped,
   type LogEntry,
   type LogStart,
   type StatePart,

@@ -9,7 +9,7 @@ import { Mending } from "../../src/consensus/mending.ts";
 import type { StateMachine } from "../../src/consensus/replica.ts";
 import { encodeStatePacket } from "../../src/consensus/wire/state-packets.ts";
 import { rowKinds } from "../../src/journal/control-rows.ts";
-import { offsetsSkipped } from "../../src/journal/journal.ts";
+import { offsetsSkipped } from "../../src/quantities.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
 import { topic, Writer, type Answer } from "../transactions/writer.ts";
 import { valuesIn } from "./batches.ts";

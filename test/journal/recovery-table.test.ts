@@ -20,7 +20,7 @@ import { createSlabPool } from "../../src/bytes/slab-pool.ts";
 import { Fault } from "../../src/errors.ts";
 import { folderStore } from "../../src/journal/folder-store.ts";
 import { readNow } from "../../src/journal/frame-reader.ts";
-import { offsetsSkipped, type Journal } from "../../src/journal/journal.ts";
+import type { Journal } from "../../src/journal/journal.ts";
 import { openJournal } from "../../src/journal/open-journal.ts";
 import { hardStateRow } from "../../src/journal/flush.ts";
 import { bytesOf } from "../../src/journal/disk.ts";
@@ -36,6 +36,7 @@ import { walNumber } from "../../src/journal/wal.ts";
 import {
   logIndex,
   offset,
+  offsetsSkipped,
   term,
   termsToSkipMax,
   type LocalReplicaId,

@@ -12,7 +12,8 @@ import { changeOwner, changeRows, logOf, setSeals } from "../../src/mirror/site.
 import { mirrorTable, stallTable } from "../../src/mirror/tables.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
 import { encodeCommand } from "../../src/partition/entry-meta.ts";
-import { entryKinds, offsetsSkipped, type LogEntry } from "../../src/journal/journal.ts";
+import { entryKinds, type LogEntry } from "../../src/journal/journal.ts";
+import { offsetsSkipped } from "../../src/quantities.ts";
 import { writeEmptyBatch } from "../../src/records/batch-builder.ts";
 import { batchHeaderBytes, field, stampBatch, stampCrc } from "../../src/records/batch-layout.ts";
 import { aclText, addAcls, findAcls, removeAcls } from "../../src/security/acls.ts";

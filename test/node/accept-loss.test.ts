@@ -12,7 +12,6 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { offsetsSkipped } from "../../src/journal/journal.ts";
 import { markNumber } from "../../src/journal/seal-mark.ts";
 import { segmentName } from "../../src/journal/segment-job.ts";
 import { walName } from "../../src/journal/wal.ts";
@@ -21,6 +20,7 @@ import { storedTopics } from "../../src/node/topic-names.ts";
 import { startNodeProcess, type NodeProcess } from "../durability/node-process.ts";
 import { until } from "../journal/folder-journal.ts";
 import { verifyFolder } from "../../src/journal/verify.ts";
+import { offsetsSkipped } from "../../src/quantities.ts";
 import { Database } from "bun:sqlite";
 import { connect } from "../../edge/client/client.ts";
 

@@ -5,11 +5,11 @@ import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync } from "
 import { join } from "node:path";
 import { connect } from "../../edge/client/client.ts";
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
-import { offsetsSkipped } from "../../src/journal/journal.ts";
 import { walNumber } from "../../src/journal/wal.ts";
 import { thisProgram } from "../../src/levels.ts";
 import { lossFile, readIdentity } from "../../src/node/data-folder.ts";
 import { readOrder } from "../../src/node/recovering.ts";
+import { offsetsSkipped } from "../../src/quantities.ts";
 import { runLine } from "../cli/memory-terminal.ts";
 import type { Edit } from "../levels/edited-source.ts";
 import {

@@ -7,7 +7,8 @@ import { expect, test } from "bun:test";
 import { granted } from "../../src/errors.ts";
 import { entryKindOf, rowKinds } from "../../src/journal/control-rows.ts";
 import type { RowHead } from "../../src/journal/frame.ts";
-import { entryKinds, offsetsSkipped } from "../../src/journal/journal.ts";
+import { entryKinds } from "../../src/journal/journal.ts";
+import { offsetsSkipped } from "../../src/quantities.ts";
 // A start would load these in real time.
 import "../../src/node/accept-loss.ts";
 import "../../src/node/key-file.ts";
