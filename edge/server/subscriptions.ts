@@ -15,7 +15,10 @@ import type { RouteContext } from "./route-context.ts";
 import { route, type Fields, type Route } from "./route.ts";
 import { nameListFields } from "./topics.ts";
 
-type Call = Pick<RouteContext, "services" | "name" | "may" | "forbidden" | "forbiddenTopics">;
+type Call = Pick<
+  RouteContext,
+  "services" | "caller" | "name" | "may" | "forbidden" | "forbiddenTopics"
+>;
 
 const path = "/v1/subscriptions/{name}";
 const one = { resource: "group", of: "any", since: 3 } as const;
