@@ -59,7 +59,6 @@ import { Assignments } from "./assignments.ts";
 import { Shutdown } from "./shutdown.ts";
 import { ClusterView } from "./cluster-view.ts";
 import { recordMachineOf } from "./coordinators.ts";
-import { Fences } from "./fences.ts";
 import { Fetching } from "./fetch.ts";
 import { IdempotentPlacement } from "./idempotent-placement.ts";
 import { KnownTopics } from "./known-topics.ts";
@@ -449,7 +448,6 @@ function servicesOf(
     fetching: new Fetching({ world, reads, regions, topics, room, shutdown, large }),
     offsets: new Offsets({ ...needs, topics, nodeId: options.nodeId }),
     sessions,
-    fences: new Fences(topics),
     idempotentPlacement: new IdempotentPlacement(host.clock, topics),
   };
 }

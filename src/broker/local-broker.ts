@@ -32,7 +32,6 @@ import type { Broker, ClusterVerbs, RecordVerbs, TopicVerbs } from "./broker.ts"
 import type { BrokerStatus } from "./broker-status.ts";
 import type { Shutdown } from "./shutdown.ts";
 import type { ClusterView } from "./cluster-view.ts";
-import type { Fences } from "./fences.ts";
 import type { Fetching } from "./fetch.ts";
 import type { GroupVerbs } from "./groups.ts";
 import type { IdempotentPlacement } from "./idempotent-placement.ts";
@@ -73,7 +72,6 @@ export interface BrokerParts extends Pick<RegistryParts, "calls" | "openFormats"
   readonly large: LargeBatches;
   readonly offsets: Offsets;
   readonly sessions: Sessions;
-  readonly fences: Fences;
   readonly idempotentPlacement: IdempotentPlacement;
   readonly retention: Retention;
   readonly compaction: Compaction;

@@ -60,9 +60,7 @@ export class Offsets {
   }
 
   list(wanted: readonly WantedOffset[], options: OffsetsQuery = {}): Promise<readonly Found[]> {
-    return Promise.all(
-      wanted.map((one) => find(this.#parts.topics.byName(one.topic), one, options)),
-    );
+    return Promise.all(wanted.map((one) => find(this.#parts.topics, one, options)));
   }
 
   bounds(name: string, partitions: readonly number[] = []): readonly PartitionBounds[] | Refusal {
@@ -111,10 +109,8 @@ export class Offsets {
     partition: number,
     where?: Where,
   ): Promise<{ readonly ok: true; readonly producers: readonly KnownProducer[] } | Refusal> {
-    const topic = this.#parts.topics.byName(name);
-    if (topic === null) return unknownTopic(name);
-    const log = topic.log(partition);
-    if (log === null) return unknownPartition(name, partition);
+    const log = this.#parts.topics.logOf(name, partition);
+    if ("ok" in log) return log;
     return (await log.admits(where)) ?? (await log.atLeader(verbs.producers, {}));
   }
 
@@ -227,13 +223,12 @@ async function askLog(
 }
 
 async function find(
-  topic: Topic | null,
-  { topic: name, partition, at }: WantedOffset,
+  topics: Topics,
+  { topic, partition, at }: WantedOffset,
   { consistency, seen, where, isolation, skipsOffline }: OffsetsQuery,
 ): Promise<Found> {
-  if (topic === null) return { ...unknownTopic(name), partition };
-  const log = topic.log(partition);
-  if (log === null) return { ...unknownPartition(name, partition), partition };
+  const log = topics.logOf(topic, partition);
+  if ("ok" in log) return { ...log, partition };
   const refusal =
     (skipsOffline === true ? log.finder.offline() : null) ?? (await log.admits(where));
   if (refusal !== null) return { ...refusal, partition };

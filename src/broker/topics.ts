@@ -21,12 +21,14 @@ import type {
   TopicListQuery,
   TopicView,
 } from "./broker.ts";
+import type { Refusal } from "../errors.ts";
 import type { PartitionBounds } from "../partition/append.ts";
 import type { PartitionReport } from "../partition/report.ts";
 import type { PartitionReports } from "./leader-reports.ts";
 import type { PartitionLog } from "./partition-log.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import { TopicTraffic } from "./topic-traffic.ts";
+import { unknownPartition, unknownTopic } from "./unknown-names.ts";
 
 /** How long a description waits for leaders, ms. */
 const electMs = 3_000;
@@ -281,6 +283,12 @@ export class Topics {
   meant({ topic, topicId }: Pick<FetchPosition, "topic" | "topicId">): Topic | null {
     const found = this.byName(topic);
     return topicId === undefined || topicId === found?.state.topicId ? found : null;
+  }
+
+  logOf(name: string, partition: number): PartitionLog | Refusal {
+    const topic = this.byName(name);
+    if (topic === null) return unknownTopic(name);
+    return topic.log(partition) ?? unknownPartition(name, partition);
   }
 
   byId(topicId: string): Topic | null {

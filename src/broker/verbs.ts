@@ -9,6 +9,7 @@ import { refuse } from "../errors.ts";
 import { confirmRight } from "../leaving.ts";
 import type { ClusterVerbs, RecordVerbs, TopicVerbs } from "./broker.ts";
 import { placementVerbs } from "./cluster-placement.ts";
+import { setFence } from "./fences.ts";
 import { followingVerbs } from "./following.ts";
 import { maintenanceVerbs } from "./maintenance.ts";
 import { onlineVerbs } from "./online-partitions.ts";
@@ -71,7 +72,7 @@ export function topicVerbs(parts: BrokerParts): TopicVerbs {
 }
 
 export function recordVerbs(parts: BrokerParts): RecordVerbs {
-  const { world, shutdown, producing, idempotentPlacement, fetching, offsets, sessions, fences } =
+  const { world, shutdown, producing, idempotentPlacement, fetching, offsets, sessions, topics } =
     parts;
   return {
     ...followingVerbs(parts),
@@ -97,11 +98,10 @@ export function recordVerbs(parts: BrokerParts): RecordVerbs {
     deleteRecords: (topic, partition, before) =>
       shutdown.whileOpen(
         async () =>
-          (await confirmRight(parts.sessions)) ??
-          (await offsets.deleteRecords(topic, partition, before)),
+          (await confirmRight(sessions)) ?? (await offsets.deleteRecords(topic, partition, before)),
       ),
     setFence: (topic, partition, change) =>
-      shutdown.whileOpen(() => fences.set(topic, partition, change)),
+      shutdown.whileOpen(() => setFence(topics, { topic, partition }, change)),
   };
 }
 
