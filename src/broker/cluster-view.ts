@@ -10,7 +10,6 @@ import { preferLeader } from "../cluster/leaderships.ts";
 import { upgradeHere } from "../cluster/level-rise.ts";
 import { metadataBarrier } from "../cluster/refresh-metadata.ts";
 import type { NodeState } from "../cluster/cluster-state.ts";
-import type { TripTimes } from "../consensus/liveness/round-trips.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import { doubted, refuse, type Done, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
@@ -74,10 +73,7 @@ export interface ClusterViewParts {
   readonly lagMsMax: number;
   /** Whether packets reach a node now, or it is this one. */
   readonly reachable: (nodeId: number) => boolean;
-  readonly clock: ReplicaHost["clock"];
-  readonly trips: TripTimes;
-  readonly boots: Pick<ReplicaHost, "bootIdOf">;
-  readonly health: Pick<ReplicaHost, "isUnfit">;
+  readonly host: Pick<ReplicaHost, "clock" | "tripMs" | "bootIdOf" | "isUnfit">;
 }
 
 interface Place {
@@ -187,12 +183,12 @@ export class ClusterView {
   }
 
   likelyLeader(voters: readonly number[]): number {
-    const { controller, logs, nodeId, reachable, health } = this.#parts;
+    const { controller, logs, nodeId, reachable, host } = this.#parts;
     const { map } = logs.regions;
     // Not one of another region: the readers of a region that is cut off stay at home.
     const isNear = (one: number) => controller.state.nodes.has(one) && map.of(one) === map.own;
     const beyond = this.beyondCut(voters).find(isNear);
-    const fit = voters.find((one) => reachable(one) && !health.isUnfit(one));
+    const fit = voters.find((one) => reachable(one) && !host.isUnfit(one));
     return beyond ?? fit ?? voters.find(reachable) ?? nodeId;
   }
 
@@ -278,7 +274,7 @@ export class ClusterView {
   }
 
   nodes(): readonly Omit<ClusterNode, "leads">[] {
-    const { controller, reachable, clock, trips, boots, nodeId: own } = this.#parts;
+    const { controller, reachable, host, nodeId: own } = this.#parts;
     const { state } = controller;
     return [...state.nodes.values()]
       .sort((a, b) => a.nodeId - b.nodeId)
@@ -287,9 +283,10 @@ export class ClusterView {
         state: reachable(node.nodeId) ? ("up" as const) : ("down" as const),
         replicas: state.load(node.nodeId).replicas,
         unconfirmedDeletions: state.deletionsAwaiting(node.nodeId).size,
-        bootId: boots.bootIdOf(node.nodeId),
-        tripMs: trips.tripMs(node.nodeId),
-        clockAheadMs: node.nodeId === own ? clock.aheadMs : clock.peerAheadMs(node.nodeId),
+        bootId: host.bootIdOf(node.nodeId),
+        tripMs: host.tripMs(node.nodeId),
+        clockAheadMs:
+          node.nodeId === own ? host.clock.aheadMs : host.clock.peerAheadMs(node.nodeId),
       }));
   }
 

@@ -161,7 +161,7 @@ export async function createBroker(
   const large = new LargeBatches(world);
   const { partitions = new Partitions({ ...needs, lagMsMax, producerIdsMax, large }) } = needs;
   const { nodeId } = options;
-  const { calls } = access ?? { calls: alone };
+  const calls = access?.calls ?? alone;
   const server = new PartitionServer(calls);
   const tellHold = serveHold(calls);
   serveCleanupDefaults(calls, settings);
@@ -207,6 +207,7 @@ export async function createBroker(
   });
   const built = await build({
     ...needs,
+    ...starting,
     settings,
     defaults,
     partitions,
@@ -300,6 +301,8 @@ async function openController(of: {
 }
 
 interface BuildNeeds extends Needs {
+  readonly nodeId: number;
+  readonly calls: Calls;
   readonly slabs: SlabPool;
   readonly settings: BrokerSettings;
   readonly defaults: CleanupDefaults;
@@ -329,8 +332,7 @@ async function build(needs: BuildNeeds): Promise<{
   const topics = new Topics(() => controller.state, logs, settings.topicDefaults);
   listen((change) => topics.changed(change));
 
-  const named = clusterId === undefined ? {} : { clusterId };
-  await registerNode({ controller, world, nodeId, told: { ...told, version }, ...named });
+  await registerNode({ controller, world, nodeId, told: { ...told, version }, clusterId });
   void dropLeftovers(controller, logs);
 
   const readModel = openReadModel(options.readModelPath, world, controller);
@@ -339,18 +341,15 @@ async function build(needs: BuildNeeds): Promise<{
   const reachable = (other: number): boolean =>
     other === nodeId || (access !== null && access.reachable(other));
   const lagMsMax = settings.replicaLagMsMax;
-  const { host } = needs;
-  const seen = { controller, topics, logs, nodeId, lagMsMax, reachable, clock: host.clock };
-  const cluster = new ClusterView({ ...needs, ...seen, trips: host, boots: host, health: host });
-  const { calls } = access ?? { calls: alone };
-  const stats = new Stats({ ...needs, ...seen, calls });
+  const cluster = new ClusterView({ ...needs, topics, reachable, lagMsMax });
+  const stats = new Stats({ ...needs, topics, reachable });
   const shutdown = new Shutdown();
   const schemas: Schemas = () => broker.schemas();
   const services = servicesOf(needs, { topics, schemas, shutdown, reachable, cluster });
   const markers = { world, topics, sessions: services.sessions };
   const isHeld = options.holdsCleanup?.(controller) === true;
-  const sessions = unlessHeld({ ...needs, ...markers, calls, isHeld });
-  const cleaning = { ...needs, topics, sessions, nodeId };
+  const sessions = unlessHeld({ ...needs, ...markers, isHeld });
+  const cleaning = { ...needs, topics, sessions };
   const tiering = { intervalMs: settings.tierIntervalMs, recovery: access?.recovery ?? 0 };
   const tier = await startTiering({ ...cleaning, ...tiering, reachable }, options.tier);
   const broker = new LocalBroker({
@@ -366,20 +365,18 @@ async function build(needs: BuildNeeds): Promise<{
     ],
     cluster,
     stats,
-    calls,
     openFormats: options.openFormats,
     ...membersOf(needs, reachable),
     rebalancers: [
       services.rebalancer,
       ...moversOf(needs, services),
-      new DeletionConfirmer({ ...needs, topics, nodeId }),
+      new DeletionConfirmer({ ...needs, topics }),
       watchCoordinators(markers, listen),
       ...(tier ? [tier] : []),
     ],
     peerMetrics: () => access?.metrics?.() ?? {},
     disconnectReason: () => access?.disconnectReason?.() ?? null,
     readModel,
-    nodeId,
     version,
   });
   return { broker, controller, cluster, markers };
@@ -405,7 +402,7 @@ function startRounds(parts: RetentionParts & CompactionParts) {
 
 /** Who takes nodes in and lets them go, and who goes on without those that are lost. */
 function membersOf(
-  { world, access, controller, journal, host, keep, quarantine, options: { nodeId } }: BuildNeeds,
+  { world, access, controller, journal, host, keep, quarantine, nodeId }: BuildNeeds,
   reachable: (nodeId: number) => boolean,
 ): { readonly members: MemberService; readonly recovery: Recovery | null } {
   const known = { controller, journal, nodeId, reachable, recovery: access?.recovery ?? 0 };
@@ -427,26 +424,25 @@ function servicesOf(
     readonly reachable: (nodeId: number) => boolean;
   },
 ) {
-  const { world, options, logs, controller, large, host } = needs;
+  const { world, nodeId, calls, options, logs, controller, large, host } = needs;
   const { topics, shutdown, schemas } = of;
   const { regions } = logs;
   const sessions = new Sessions({ world, topics, controller, regions });
   const hasTier = options.tier !== undefined;
   const admin = new TopicAdmin({ ...needs, ...of, sessions, hasTier });
   const transactions = transactionVerbs({ ...of, world, admin, levels: host.levels });
-  const calls = needs.access?.calls ?? alone;
-  const reads = new ReadSurvey({ world, controller, calls, nodeId: options.nodeId });
+  const reads = new ReadSurvey({ world, controller, calls, nodeId });
   const room = new WaitRoom(options.waitersMax ?? limits.waitersMax);
   return {
     room,
     reads,
-    plannerView: new PlannerView(controller, calls, options.nodeId),
-    rebalancer: new Rebalancer({ ...needs, calls, nodeId: options.nodeId }),
+    plannerView: new PlannerView(controller, calls, nodeId),
+    rebalancer: new Rebalancer(needs),
     admin,
     transactions,
     producing: new Producing({ world, regions, topics, shutdown, large, transactions, schemas }),
     fetching: new Fetching({ world, reads, regions, topics, room, shutdown, large }),
-    offsets: new Offsets({ ...needs, topics, nodeId: options.nodeId }),
+    offsets: new Offsets({ ...needs, topics }),
     sessions,
     idempotentPlacement: new IdempotentPlacement(host.clock, topics),
   };
@@ -455,16 +451,11 @@ function servicesOf(
 /** What brings about the level and the placement that the metadata wants; a node alone has nothing to move. */
 function moversOf(
   needs: BuildNeeds,
-  {
-    reads,
-    rebalancer,
-    plannerView,
-  }: { reads: ReadSurvey; rebalancer: Rebalancer; plannerView: PlannerView },
+  { reads, rebalancer, plannerView }: ReturnType<typeof servicesOf>,
 ) {
-  const { world, controller, host, journal, options, logs, quarantine, isRecovering } = needs;
+  const { world, controller, host, journal, nodeId, logs, quarantine, isRecovering } = needs;
   const rise = new LevelRise({ world, controller, clock: host.clock });
   if (quarantine === null) return [rise, reads];
-  const { nodeId } = options;
   const damaged = damagedPartitions(journal);
   const reconciled = { world, controller, host, journal, logs, nodeId, damaged, isRecovering };
   const planner = new Planner({

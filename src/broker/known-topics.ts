@@ -1,6 +1,6 @@
 // The cluster's topics as coordinators see them: from the metadata that this node has applied.
 
-import type { Change, ClusterState } from "../cluster/cluster-state.ts";
+import type { Change } from "../cluster/cluster-state.ts";
 import type { Controller } from "../cluster/controller.ts";
 import { regionOf } from "../cluster/regions.ts";
 import { replicasOf, type TopicState } from "../cluster/topic-state.ts";
@@ -8,15 +8,13 @@ import type { KnownTopic, Topics } from "../groups/turn.ts";
 import type { Sessions } from "./sessions.ts";
 
 export class KnownTopics implements Topics {
-  readonly #cluster: () => ClusterState;
-  readonly #isAlone: () => boolean;
+  readonly #controller: Controller;
   readonly #sessions: Promise<Sessions>;
   #version = 0;
 
   /** `sessions` come later: they are made behind the logs, which open the coordinators. */
   constructor(controller: Controller, sessions: Promise<Sessions>) {
-    this.#cluster = () => controller.state;
-    this.#isAlone = () => controller.alone;
+    this.#controller = controller;
     this.#sessions = sessions;
   }
 
@@ -25,28 +23,28 @@ export class KnownTopics implements Topics {
   }
 
   named(name: string): KnownTopic | null {
-    return known(this.#cluster().topic(name));
+    return known(this.#controller.state.topic(name));
   }
 
   withId(topicId: string): KnownTopic | null {
-    return known(this.#cluster().topicById(topicId));
+    return known(this.#controller.state.topicById(topicId));
   }
 
   readonly regionOf = regionOf;
   readonly regionsOf = (topicId: string, partition: number): readonly string[] => {
-    const cluster = this.#cluster();
+    const cluster = this.#controller.state;
     const replicas = replicasOf(cluster.topicById(topicId), partition);
     const labels = replicas.flatMap(({ nodeId }) => cluster.nodes.get(nodeId)?.region ?? []);
     return [...new Set(labels.flatMap((label) => regionOf(label) ?? []))].sort();
   };
 
   names(): Iterable<string> {
-    return this.#cluster().names;
+    return this.#controller.state.names;
   }
 
   /** A question that has failed is asked again at the next look. */
   catchUp(): () => boolean {
-    let isCaughtUp = this.#isAlone();
+    let isCaughtUp = this.#controller.alone;
     let isAsking = false;
     const ask = async (): Promise<void> => {
       isAsking = true;
