@@ -44,13 +44,6 @@ const openedPerTurn = 64;
 /** Those that have found too little look again by the clock, so many steps in this time: they are woken by every write. */
 const lookAgainMs = 10;
 
-export interface FetchCounters {
-  requests: number;
-  bytes: number;
-  /** Requests that had to wait. */
-  waits: number;
-}
-
 export interface FetchingParts {
   readonly world: World;
   readonly topics: Topics;
@@ -66,7 +59,8 @@ type OwnParts = FetchingParts & { readonly steps: TurnBudget };
 export class Fetching {
   readonly #parts: OwnParts;
   readonly #looks: TurnBudget;
-  readonly counters: FetchCounters = { requests: 0, bytes: 0, waits: 0 };
+  /** `waits`: requests that had to wait. */
+  readonly counters = { requests: 0, bytes: 0, waits: 0 };
   /** Of reading what is there; a wait for more is left out. */
   readonly durations = new Durations();
 

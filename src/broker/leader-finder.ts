@@ -241,7 +241,7 @@ export class LeaderFinder {
     const { world, shutdown } = this.#parts;
     const [began, hadMajority] = [world.monotonic(), this.#reachesMajority()];
     await this.#askAround();
-    if (this.now() === null && !shutdown.isOver) await this.#pause();
+    if (this.now() === null && !shutdown.isOver) await sleep(world, pauseMs * (1 + world.random()));
     if (this.now() !== null || shutdown.isOver) return null;
     if (hadMajority && this.#reachesMajority()) this.#countVain(world.monotonic() - began);
     else this.#vainMs = 0;
@@ -302,12 +302,6 @@ export class LeaderFinder {
     if (until > this.#parts.world.monotonic()) return true;
     this.#passedOver.delete(nodeId);
     return false;
-  }
-
-  #pause(): Promise<void> {
-    const { world } = this.#parts;
-    const ms = pauseMs * (1 + world.random());
-    return sleep(world, ms);
   }
 
   async #atMost(ms: number, work: Promise<Refusal | null>): Promise<Refusal | null> {

@@ -228,7 +228,7 @@ export class PartitionLog {
   /** offset -1: there is none. */
   async findRecord(
     sought: SoughtRecord,
-    { consistency, endMin = 0 }: Freshness = {},
+    { consistency, endMin = 0 }: Freshness,
   ): Promise<(FoundRecord & { readonly ok: true }) | Refusal> {
     const refusal = await this.open();
     if (refusal !== null) return refusal;

@@ -47,8 +47,8 @@ export interface PartitionLogsParts extends RegionsParts {
   readonly trips: TripTimes;
   readonly clock: LogParts["clock"];
   readonly settings: Pick<BrokerSettings, "secondVoter">;
-  /** What the records of a topic's partition mean to this node; undefined: nothing. Left out: no topic's do. */
-  readonly recordMachine?: (
+  /** What the records of a topic's partition mean to this node; undefined: nothing. */
+  readonly recordMachine: (
     topic: string,
     closing: AbortSignal,
   ) => Promise<RecordMachine> | undefined;
@@ -382,7 +382,7 @@ export class PartitionLogs {
 
   async #host(logId: string): Promise<Partition | null> {
     const { partitions, assignments, recordMachine } = this.#parts;
-    const coming = recordMachine?.(assignments.topicOf(logId), this.#closing.signal);
+    const coming = recordMachine(assignments.topicOf(logId), this.#closing.signal);
     // An ordinary partition opens without a wait.
     const records = coming === undefined ? undefined : await coming;
     if (coming !== undefined && assignments.isQuarantined(logId)) return null;

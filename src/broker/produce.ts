@@ -27,13 +27,6 @@ import type { Schemas } from "../registry/lookup.ts";
 import { refuseForeign } from "../registry/topic-schemas.ts";
 import { refuseMirrored } from "../cluster/topic-owner.ts";
 
-export interface ProduceCounters {
-  requests: number;
-  batches: number;
-  bytes: number;
-  refused: number;
-}
-
 export interface ProducingParts {
   readonly world: World;
   readonly topics: Topics;
@@ -60,7 +53,7 @@ export class Producing {
   /** Of batches that had to wait, in this turn of the event loop. */
   #lateChecks = 0;
   #idle: (() => void)[] = [];
-  readonly counters: ProduceCounters = { requests: 0, batches: 0, bytes: 0, refused: 0 };
+  readonly counters = { requests: 0, batches: 0, bytes: 0, refused: 0 };
   /** From a request to its answer. */
   readonly durations = new Durations();
 

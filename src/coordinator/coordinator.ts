@@ -133,11 +133,6 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
     return this.#states;
   }
 
-  /** Requests that wait for an answer. */
-  get waiting(): number {
-    return this.#waiting.size;
-  }
-
   apply(entry: LogEntry): void {
     const bytes = entry.batch?.bytes;
     if (bytes === undefined) return;

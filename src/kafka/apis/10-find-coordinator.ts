@@ -72,13 +72,9 @@ async function find(key: string, keyType: number, call: Call) {
       found.detail,
     );
   }
-  if (
-    services.addresses.isGateway &&
-    services.isStranded &&
-    !services.broker.cluster.reaches(found.nodeId)
-  )
-    throw new ConnectionEnd("This node is cut off from the client's coordinator");
   const { isGateway, nodeId: own } = services.addresses;
+  if (isGateway && services.isStranded && !services.broker.cluster.reaches(found.nodeId))
+    throw new ConnectionEnd("This node is cut off from the client's coordinator");
   const nodeId = isGateway ? own : found.nodeId;
   const address = services.addresses.all(reachedAt).find((one) => one.nodeId === nodeId);
   if (address === undefined)
