@@ -219,8 +219,8 @@ export class ClusterView {
   /** Why the controller has no leader, as far as this node can tell: whom it reaches of those who vote. `full`: nodes without
    *  room on their disks. */
   noLeaderReason(full: readonly number[]): string {
-    const { controller, reachable } = this.#parts;
-    const voters = [...new Set(controller.replica.members.voters.map(({ nodeId }) => nodeId))];
+    const { reachable } = this.#parts;
+    const voters = [...new Set(this.#controllerVoters)];
     const away = voters.filter((nodeId) => !reachable(nodeId));
     const majority = majorityOf(voters.length);
     const here = voters.length - away.length;

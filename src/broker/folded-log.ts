@@ -181,11 +181,7 @@ export class FoldedLog<State extends Folding> {
       throw faultOf({ ...page, detail: `Cannot read ${this.#topic} at ${offset}: ${wayOut}` });
     if (!page.ok) throw faultOf(page);
     try {
-      const { batches, aborted } = page;
-      const read = recordsIn(
-        aborted === undefined ? batches : emptied({ batches, aborted }),
-        offset,
-      );
+      const read = recordsIn(page.aborted === undefined ? page.batches : emptied(page), offset);
       if (read.next > offset) return { ...read, bounds: page.bounds };
       throw new Fault(
         "request_timed_out",

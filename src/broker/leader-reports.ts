@@ -4,6 +4,7 @@
 // idle log is woken. Left to others: those that are led here.
 
 import type { PartitionReport } from "../partition/report.ts";
+import { portions } from "../portions.ts";
 import type { Assignments } from "./assignments.ts";
 import { describeCall, describedMax } from "./partition-verbs.ts";
 import type { PeerCalls } from "./peer-calls.ts";
@@ -69,12 +70,7 @@ function pages(
 ): readonly (readonly [number, readonly string[]])[] {
   return [...Map.groupBy(wanted.keys(), (logId) => wanted.get(logId) ?? nodeId)]
     .filter(([to]) => to !== nodeId)
-    .flatMap(([to, logs]) =>
-      Array.from(
-        { length: Math.ceil(logs.length / describedMax) },
-        (_, at) => [to, logs.slice(at * describedMax, (at + 1) * describedMax)] as const,
-      ),
-    );
+    .flatMap(([to, logs]) => portions(logs, describedMax).map((page) => [to, page] as const));
 }
 
 /** The known leader, else another replica, which may know: the leader may be down, or have left the partition. */

@@ -90,7 +90,7 @@ export class Reassignments {
       const topic = topics.byName(name);
       return nodes === null && topic !== null ? { topic, partition } : [];
     });
-    const moves = cancelled.length > 0 ? await this.#movingAmong(cancelled) : [];
+    const moves = await this.#movingAmong(cancelled);
     const outcomes = new Map<WantedReplicas, Done>();
     const changes = new Map<
       Topic,
@@ -122,7 +122,7 @@ export class Reassignments {
   ): ReassignedPartition | Done {
     const assigned = topic.state.assignments[partition];
     if (assigned === undefined) return unknownPartition(topic.name, partition);
-    const expected = assigned.map(({ nodeId }) => nodeId);
+    const expected = idsOf(assigned);
     if (nodes !== null) {
       const fault = this.#fault(topic, nodes, expected);
       if (fault !== null) return invalid(topic, partition, fault);

@@ -8,6 +8,7 @@
 // (written-history.ts).
 
 import type { Controller } from "../cluster/controller.ts";
+import { idsOf } from "../cluster/layout.ts";
 import { topicIdOf } from "../consensus/identity.ts";
 import { limits } from "../limits.ts";
 import type { Partition } from "../partition/partition.ts";
@@ -249,10 +250,7 @@ export class Stats implements StatsVerbs {
     const byNode = new Map<number, string[]>();
     for (const logId of names) {
       if (isWhole && this.#holds(logId)) continue;
-      const holders = this.#parts.assignments
-        .of(logId)
-        .map((one) => one.nodeId)
-        .filter(isOther);
+      const holders = idsOf(this.#parts.assignments.of(logId)).filter(isOther);
       const leader = logs.leaderOf(logId);
       const to = holders.find((id) => id === leader) ?? holders[0];
       if (to !== undefined) byNode.set(to, [...(byNode.get(to) ?? []), logId]);

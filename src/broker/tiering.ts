@@ -1,9 +1,10 @@
 // How a broker gets its tier. One without --tier loads nothing of src/tier.
 
 import type { ClusterState } from "../cluster/cluster-state.ts";
+import { logIdOf } from "../cluster/initial-members.ts";
 import type { Fault } from "../errors.ts";
 import type { TierOptions } from "../tier/object-store.ts";
-import { sleep } from "../world.ts";
+import { within } from "../world.ts";
 import type { RoundsParts, TierRounds } from "./tier-rounds.ts";
 
 /** A full disk may hold up a partition; the node must start all the same. */
@@ -19,8 +20,7 @@ type Parts = Omit<RoundsParts, "buckets" | keyof BrokerTier>;
 /** From now on the partitions read from the buckets. Null without a tier. */
 export async function startTiering(parts: Parts, tier?: BrokerTier): Promise<TierRounds | null> {
   const tiered = tieredLogIds(parts.controller.state);
-  if (tiered.length > 0)
-    await Promise.race([loadManifests(parts, tiered), sleep(parts.world, loadMsMax)]);
+  if (tiered.length > 0) await within(parts.world, loadMsMax, loadManifests(parts, tiered));
   if (tier === undefined) return null;
   return (await import("./tier-rounds.ts")).startRounds(parts, tier);
 }
@@ -29,7 +29,7 @@ const tieredLogIds = (state: ClusterState): string[] =>
   state.names.flatMap((name) => {
     const { topicId, configs, assignments } = state.topic(name)!;
     if (configs["remote.storage.enable"] !== "true") return [];
-    return assignments.map((_, partition) => `${topicId}/${partition}`);
+    return assignments.map((_, partition) => logIdOf({ topicId, partition }));
   });
 
 /** Without its state a partition would call its local start the log start, and readers from the beginning would skip the tier. */

@@ -5,6 +5,7 @@
 // Left to others: changing topics (topic-admin.ts).
 
 import type { Change, ClusterState, TopicState } from "../cluster/cluster-state.ts";
+import { idsOf } from "../cluster/layout.ts";
 import { isInternalTopic } from "../cluster/topic-names.ts";
 import { restoredAtOf } from "../cluster/topic-owner.ts";
 import {
@@ -23,7 +24,6 @@ import type {
 } from "./broker.ts";
 import type { Refusal } from "../errors.ts";
 import type { PartitionBounds } from "../partition/append.ts";
-import type { PartitionReport } from "../partition/report.ts";
 import type { PartitionReports } from "./leader-reports.ts";
 import type { PartitionLog } from "./partition-log.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
@@ -212,8 +212,8 @@ export class Topic {
         partition,
         leader: report?.leader ?? this.#logs.leaderOf(logId),
         leaderEpoch,
-        replicas: replicas.map(({ nodeId }) => nodeId),
-        inSyncReplicas: report === undefined ? [] : inSyncNodes(report),
+        replicas: idsOf(replicas),
+        inSyncReplicas: idsOf(report?.members.filter(({ inSync }) => inSync) ?? []),
         logStartOffset,
         highWatermark,
         bytes: report?.bytes ?? this.bytes(partition),
@@ -248,10 +248,6 @@ async function withAsleep(
   if (asleep.length === 0) return told;
   await logs.untilLed(asleep, electMs);
   return new Map([...told, ...(await logs.reports(asleep))]);
-}
-
-function inSyncNodes({ members }: PartitionReport): readonly number[] {
-  return members.filter(({ inSync }) => inSync).map(({ nodeId }) => nodeId);
 }
 
 export class Topics {
