@@ -1,8 +1,7 @@
 // The verbs of transactions on one node: each finds its coordinator, and asks it.
 //
-// Promise: nothing of a transaction is written before the cluster's level has them; a request whose fate is unknown is sent
-// again only where that changes nothing. Left to others: what is decided (src/transactions), markers
-// (transaction-markers.ts).
+// Promise: a request whose fate is unknown is sent again only where that changes nothing. Left to others: what is decided
+// (src/transactions), markers (transaction-markers.ts).
 
 import { refuse, type Done, type Refusal } from "../errors.ts";
 import type { Levels } from "../levels.ts";
@@ -56,9 +55,6 @@ export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
   const groups = groupVerbs(parts);
   const owners = new RecencyMap<number, string>();
   return {
-    get isEnabled() {
-      return refuseLevel(parts) === null;
-    },
     init: (request, where) => ask(parts, { kind: "init", ...request }, where),
     raiseFence: (transactionalId) => ask(parts, { kind: "raiseFence", transactionalId }),
     async begin({ partitions = [], groupId, ...request }) {
@@ -84,14 +80,13 @@ export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
     end: (request, where) => ask(parts, { kind: "end", ...request }, where),
     describe: (transactionalId, where) => ask(parts, { kind: "describe", transactionalId }, where),
     list: (where = "anywhere") => list(parts, where),
-    coordinatorOf: async (id) =>
-      refuseLevel(parts) ?? (await coordinatorOf(parts, transactionsTopic, id)),
+    coordinatorOf: (id) => coordinatorOf(parts, transactionsTopic, id),
     async writeMarker({ topic, partition }, marker, where) {
       if (marker.producerId < 0 || marker.producerEpoch < 0)
         return refuse("invalid_request", "A marker needs a producer id and an epoch of 0 or more");
       const log = parts.topics.byName(topic)?.log(partition) ?? null;
       if (log === null) return unknownPartition(topic, partition);
-      const refusal = refuseLevel(parts) ?? (await log.admits(where));
+      const refusal = await log.admits(where);
       return refusal ?? (await log.atLeader(verbs.endTransaction, { ...marker, serial: noSerial }));
     },
     settleDoubt: (place, ruling) => settleDoubt(parts, place, ruling),
@@ -179,8 +174,7 @@ async function ask<K extends RequestKind>(
   request: RequestOf<K>,
   route: Route = "anywhere",
 ): Promise<AnswerOf<K>> {
-  const log =
-    refuseLevel(parts) ?? (await logOf(parts, transactionsTopic, request.transactionalId));
+  const log = await logOf(parts, transactionsTopic, request.transactionalId);
   if ("ok" in log) return log;
   const question = { request, changesNothing: isRepeatable(request as TransactionRequest) };
   if (route !== "promptly") return await askCoordinator(log, question, route);
@@ -194,11 +188,4 @@ async function ask<K extends RequestKind>(
 function isRepeatable(request: TransactionRequest): boolean {
   if (request.kind !== "end") return request.kind !== "init";
   return request.version === 2 && request.receipts === undefined;
-}
-
-function refuseLevel({ levels }: TransactionParts): Refusal | null {
-  if (levels.writes("transactions", 2)) return null;
-  const detail =
-    "Transactions need every node to be upgraded: rivulet cluster upgrade tells what is left";
-  return refuse("unsupported_version", detail);
 }

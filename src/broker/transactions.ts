@@ -43,10 +43,8 @@ export interface AddedPartitions extends InTransaction, Producer {
 export type Route = Where | "promptly";
 
 /** `where` is about the coordinator that decides, "anywhere" when left out. Requests, answers and their refusals are
- *  described in transactions/requests.ts; all are refused with unsupported_version unless `isEnabled`. Nothing rejects. */
+ *  described in transactions/requests.ts. Nothing rejects. */
 export interface TransactionVerbs {
-  /** The cluster's level has transactions. */
-  readonly isEnabled: boolean;
   init(request: Omit<RequestOf<"init">, "kind">, where?: Where): Promise<AnswerOf<"init">>;
   /** Both for atomic commits (src/broker/atomic). */
   raiseFence(transactionalId: string): Promise<AnswerOf<"raiseFence">>;

@@ -47,7 +47,7 @@ const markers = { waitMsMax: 5_000, lookMs: 20 } as const;
 export async function awaitOffsetMarkers({ broker, world }: MirrorParts): Promise<void> {
   const { transactions } = broker;
   const offsetsId = broker.controller.state.topic(offsetsTopic)?.topicId;
-  if (!transactions.isEnabled || offsetsId === undefined) return;
+  if (offsetsId === undefined) return;
   const decided = granted(await transactions.list()).filter(
     (one) => one.status === "PrepareCommit",
   );

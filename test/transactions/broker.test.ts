@@ -1,7 +1,7 @@
 // Transactions through whole brokers, in virtual time: single courses of events that seeds seldom draw.
 
 import { expect, test } from "bun:test";
-import { offsetsTopic, transactionsTopic } from "../../src/broker/coordinators.ts";
+import { offsetsTopic } from "../../src/broker/coordinators.ts";
 import { logIndex } from "../../src/quantities.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { must } from "../broker/harness.ts";
@@ -123,24 +123,6 @@ test.each([
   must(await call(({ topics }) => topics.delete(topic)));
   must(await cluster.until(cluster.broker(1).topics.create({ name: topic })));
   expect(await writer.prepare("credit")()).toMatchObject({ code });
-});
-
-test("nothing of a transaction is written before the cluster's level has them", async () => {
-  const { cluster, call } = await started();
-  Object.assign(cluster.node(1).host.levels, {
-    program: { levels: [2, 5], dated: { transactions: 5 } },
-  });
-  const writer = new Writer(call, { transactionalId: "a", version: 2 });
-  writer.producer = { producerId: 1, producerEpoch: 0 };
-  const marker = { ...writer.producer, type: "abort", coordinatorEpoch: 0 } as const;
-  for (const answer of [
-    await writer.init(),
-    await writer.send("x"),
-    await writer.commitOffset("g", 1),
-    await call(({ transactions }) => transactions.writeMarker({ topic, partition: 0 }, marker)),
-  ])
-    expect(answer).toMatchObject({ code: "unsupported_version" });
-  expect(cluster.broker(1).topics.named(transactionsTopic)).toBeNull();
 });
 
 test("the ids of one coordinator are listed over several pages", async () => {

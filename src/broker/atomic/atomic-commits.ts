@@ -51,7 +51,6 @@ export class AtomicCommits implements AtomicVerbs {
 
   async mayHaveCommitted(key: Key): Promise<boolean> {
     const { transactions } = this.#needs.broker;
-    if (!transactions.isEnabled) return false;
     const last = await transactions.describe(idOfKey(key));
     return last.ok ? !last.status.endsWith("Abort") : last.code !== "transactional_id_not_found";
   }

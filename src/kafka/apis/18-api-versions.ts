@@ -46,14 +46,10 @@ export const apiVersions = api({
       (nodeId !== -1 && nodeId !== services.addresses.nodeId) ||
       (clusterId !== null && clusterId !== here.clusterId);
     if (isMistaken) return { errorCode: errorCodes.rebootstrapRequired, apiKeys: [] };
-    const hasTransactions = services.broker.transactions.isEnabled;
-    const told = features
-      .slice(0, hasTransactions ? undefined : 1)
-      .filter((one) => isInLevel(one, services));
-    const answered = apis.filter((one) => isInLevel(one, services));
+    const told = features.filter((one) => isInLevel(one, services));
     return {
       errorCode: 0,
-      apiKeys: keysOf(answered.filter(({ key }) => hasTransactions || !transactionKeys.has(key))),
+      apiKeys: keysOf(apis.filter((one) => isInLevel(one, services))),
       // Version 3 cannot say that a feature may be off (KAFKA-17011).
       supportedFeatures: told.map(({ name, level }) => {
         return { name, minVersion: version < 4 ? 1 : 0, maxVersion: level };
@@ -74,8 +70,6 @@ const features = [
   { name: "transaction.version", level: 2, since: 2 },
   { name: "share.version", level: 2, since: 3 },
 ];
-/** Told once the cluster's level has transactions, so that every node of a half-upgraded cluster answers alike. */
-const transactionKeys: ReadonlySet<number> = new Set([24, 25, 26, 27, 28, 65, 66]);
 
 const isPlain = (text: string): boolean =>
   /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/.test(text);
