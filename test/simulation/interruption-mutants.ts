@@ -262,7 +262,7 @@ export const interruptionMutants: readonly Mutant[] = [
   {
     id: "a failed disk is no reason to send clients elsewhere",
     file: "src/broker/cluster-view.ts",
-    find: " && !health.isUnfit(one)",
+    find: " && !host.isUnfit(one)",
     replace: "",
     test: "test/broker/failed-disk.test.ts",
   },
