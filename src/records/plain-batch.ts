@@ -34,6 +34,7 @@ export function plainBatch(
 }
 
 interface Place {
+  /** Behind the record before: compaction leaves holes. */
   readonly offset: number;
   /** Position within the records. */
   readonly at: number;
@@ -59,17 +60,16 @@ export class BatchInParts {
    *  over, none when it goes on behind the last part. */
   part(fromOffset: number, bytesMax: number): Uint8Array | Refusal {
     const { baseOffset, lastOffsetDelta, recordCount } = this.#header;
-    const known = this.#next?.offset === fromOffset ? this.#next : null;
+    const known = fromOffset >= (this.#next?.offset ?? Infinity) ? this.#next : null;
     const reader = new VarintReader(this.#records, known?.at ?? 0);
     let [first, end, count, last] = [reader.at, reader.at, 0, -1];
     for (let index = known?.index ?? 0; index < recordCount; index += 1) {
       const start = reader.at;
       const delta = passRecord(reader);
       if (reader.failed) return refuse("storage_damaged", `Cannot read batch of ${baseOffset}`);
-      const offset = baseOffset + delta;
-      if (offset < fromOffset) first = end = reader.at;
+      if (baseOffset + delta < fromOffset) first = end = reader.at;
       else if (count > 0 && reader.at - first > bytesMax) {
-        this.#next = { offset, at: start, index };
+        this.#next = { offset: baseOffset + last + 1, at: start, index };
         return this.#cut([first, end], { lastOffsetDelta: last, recordCount: count });
       } else [end, count, last] = [reader.at, count + 1, delta];
     }
