@@ -5,11 +5,11 @@ import type { World } from "../world.ts";
 import { encodeHead } from "./call-message.ts";
 import { unpackFromStranger } from "../bytes/message-pack.ts";
 import { faultIn, shakeHands } from "./handshake-client.ts";
+import { joinLabel } from "./handshake.ts";
 import { Http1Wire } from "./http1-wire.ts";
 import { Http2Wire } from "./http2-wire.ts";
 import { PeerAuth, type PeerAuthOptions } from "./peer-auth.ts";
 import { answeredFault, type PeerClient, type WireTarget } from "./peer-client.ts";
-import { sha256 } from "./sha256.ts";
 
 /** The answer may take so many times as long as the handshake. For a node that has lost its disk the member first replaces each
  *  of its replicas, and a question that is repeated begins that anew. */
@@ -33,7 +33,7 @@ const answerMax = { bytes: 16 * 2 ** 20, values: 1_000_000 } as const;
 export async function askToJoin(question: JoinQuestion): Promise<unknown> {
   const { world, address, tls = null } = question;
   const target: WireTarget = { ...address, tls };
-  const wire = new Http2Wire(target, (fn) => world.defer(fn));
+  const wire = new Http2Wire(target, world);
   try {
     return await ask(wire, target, question);
   } catch (thrown) {
@@ -72,7 +72,7 @@ async function ask(
     timer.cancel();
     timer = closeAfter(answerTimes * timeoutMs);
     const body = encodeHead(request);
-    const headers = handshake.headersFor(`join ${sha256(body)}`);
+    const headers = handshake.headersFor(joinLabel(body));
     const answer = await wire.ask("/peer/v1/join", headers, body, answerMax.bytes);
     const read = unpackFromStranger(answer.body, answerMax.values);
     if (answer.status !== 200 || !read.ok) throw answeredFault(target, answer);

@@ -109,6 +109,10 @@ export function transcriptOf(request: Uint8Array, answer: Uint8Array): Uint8Arra
 export const dismissalOf = (request: Uint8Array): Uint8Array =>
   transcriptOf(request, Buffer.from("dismissed"));
 
+/** What the proof of a question to join is for. */
+export const joinLabel = (question: Uint8Array): string =>
+  `join ${createHash("sha256").update(question).digest("hex")}`;
+
 const packLevels = ({ range, committed }: LevelsTold): readonly unknown[] =>
   committed === null ? range : [...range, committed.level, committed.version];
 

@@ -14,9 +14,10 @@ import type { World } from "../world.ts";
 import { unpackFromPeer } from "../bytes/message-pack.ts";
 import { faultIn } from "./handshake-client.ts";
 import { chunkBytes } from "./chunk-pool.ts";
-import { clientTls } from "./client-tls.ts";
 import {
   answeredFault,
+  clientTls,
+  type Headers,
   type LaneEvents,
   type LaneWire,
   type PeerClient,
@@ -25,8 +26,6 @@ import {
   type WireTarget,
 } from "./peer-client.ts";
 import type { Lane } from "./transport.ts";
-
-type Headers = Readonly<Record<string, string>>;
 
 const batchBytesMax = 1024 * 1024;
 /** Nothing of a batch is acknowledged before its end, so a long one on a slow line would count as a stall, each time. It has what

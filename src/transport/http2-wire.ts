@@ -8,10 +8,12 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:h
 import { appendPiece } from "../bytes/join.ts";
 import type { Fault } from "../errors.ts";
 import { limits } from "../limits.ts";
+import type { World } from "../world.ts";
 import { AckReader } from "./acks.ts";
-import { clientTls } from "./client-tls.ts";
 import {
   answeredFault,
+  clientTls,
+  type Headers,
   type LaneEvents,
   type LaneWire,
   originOf,
@@ -23,12 +25,10 @@ import {
 import type { StripeName } from "./stripes.ts";
 import type { Lane } from "./transport.ts";
 
-type Headers = Readonly<Record<string, string>>;
-
 export class Http2Wire implements PeerClient {
   readonly protocol = "HTTP/2";
   readonly #target: WireTarget;
-  readonly #defer: (fn: () => void) => void;
+  readonly #world: World;
   /** Null: it could not begin, and has ended. */
   readonly #session: ClientHttp2Session | null = null;
   /** Ends of what is under way, by the connection's end. */
@@ -36,9 +36,9 @@ export class Http2Wire implements PeerClient {
   #ended: Fault | null = null;
   #reached = false;
 
-  constructor(target: WireTarget, defer: (fn: () => void) => void) {
+  constructor(target: WireTarget, world: World) {
     this.#target = target;
-    this.#defer = defer;
+    this.#world = world;
     const { tls } = target;
     try {
       this.#session = connect(originOf(target), tls === null ? {} : clientTls(tls));
@@ -167,7 +167,7 @@ export class Http2Wire implements PeerClient {
     this.#ends.clear();
     // Never from within one of its events: on Deno 2.9 that aborts the process (an assertion of nghttp2's, when the
     // event is a GOAWAY).
-    this.#defer(() => {
+    this.#world.defer(() => {
       if (this.#session?.destroyed === false) this.#session.destroy();
     });
   }

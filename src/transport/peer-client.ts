@@ -1,10 +1,13 @@
 // What a node needs of a connection to a peer port: ask a short question, send a lane's bytes. Over HTTP/2
 // (http2-wire.ts) or, where that does not get through, over HTTP/1.1 (http1-wire.ts).
 
+import { addressText } from "../address.ts";
 import { Fault, messageOf } from "../errors.ts";
 import { readFault } from "./call-message.ts";
 import type { PeerTls } from "./peer-auth.ts";
 import type { Lane } from "./transport.ts";
+
+export type Headers = Readonly<Record<string, string>>;
 
 export interface WireTarget {
   readonly host: string;
@@ -34,25 +37,21 @@ export interface PeerClient {
   /** Something takes connections there, whatever it speaks. */
   readonly reached: boolean;
   /** The whole answer, at most `bytesMax` of it (default: limits.helloBytesMax). Rejects with a Fault alone. */
-  ask(
-    path: string,
-    headers: Readonly<Record<string, string>>,
-    body: Uint8Array,
-    bytesMax?: number,
-  ): Promise<WireAnswer>;
+  ask(path: string, headers: Headers, body: Uint8Array, bytesMax?: number): Promise<WireAnswer>;
   /** Resolves once the peer took the lane. Rejects with a Fault alone. */
-  openLane(
-    lane: Lane,
-    headers: Readonly<Record<string, string>>,
-    events: LaneEvents,
-  ): Promise<LaneWire>;
+  openLane(lane: Lane, headers: Headers, events: LaneEvents): Promise<LaneWire>;
   /** Ends everything. Idempotent. */
   close(): void;
 }
 
+/** For node:tls. The own certificate is for a proxy that asks for one. */
+export function clientTls({ cert, key, ca }: PeerTls) {
+  return { ...(cert === "" ? {} : { cert, key }), ca, rejectUnauthorized: true };
+}
+
 /** The origin of a peer port. */
 export function originOf({ host, port, tls }: WireTarget): string {
-  return `${tls === null ? "http" : "https"}://${host.includes(":") ? `[${host}]` : host}:${port}`;
+  return `${tls === null ? "http" : "https"}://${addressText({ host, port })}`;
 }
 
 export function unreachable(target: WireTarget, why: unknown): Fault {

@@ -188,7 +188,7 @@ export class PeerConnection {
     const { world, auth, timings } = this.#self;
     this.#probedAt = world.monotonic();
     const http1 = this.#wire;
-    const wire = new Http2Wire(this.#target, (fn) => world.defer(fn));
+    const wire = new Http2Wire(this.#target, world);
     const late = world.setTimer(timings.connectMsMax, () => wire.close());
     const answered = await shakeHands(wire, this.#who, { world, auth, target: this.#target }).then(
       () => true,
@@ -233,9 +233,7 @@ export class PeerConnection {
     const { protocol, world } = this.#self;
     const http1 =
       protocol === "http1" || (protocol === "auto" && this.#http2Failures >= http2FailuresMax);
-    return http1
-      ? new Http1Wire(this.#target, world)
-      : new Http2Wire(this.#target, (fn) => world.defer(fn));
+    return http1 ? new Http1Wire(this.#target, world) : new Http2Wire(this.#target, world);
   }
 
   async #openLanes(wire: PeerClient, handshake: Handshake): Promise<void> {
@@ -281,7 +279,7 @@ export class PeerConnection {
   ): Promise<LaneWire[] | null> {
     this.#unstriped.delete(lane);
     const names = stripesOf(lane);
-    const wires = names.map(() => new Http2Wire(this.#target, (fn) => this.#self.world.defer(fn)));
+    const wires = names.map(() => new Http2Wire(this.#target, this.#self.world));
     this.#stripes.push(...wires);
     let isGivenUp = false;
     const onEnd = (why: Fault): void => {

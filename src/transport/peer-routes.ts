@@ -20,6 +20,7 @@ import {
   encodeProven,
   type HelloAnswer,
   type HelloRequest,
+  joinLabel,
   nonceBytes,
   seedOf,
   sessionBytes,
@@ -30,7 +31,6 @@ import { LaneReceiver } from "./lane-receiver.ts";
 import type { Asker, PeerAuth, Shown } from "./peer-auth.ts";
 import type { PeerLog } from "./peer-log.ts";
 import type { PeerAnswer, PeerRequest } from "./peer-server.ts";
-import { sha256 } from "./sha256.ts";
 import { stripesOf } from "./stripes.ts";
 import { type InPacket, type Lane, lanes, lanesByConnection } from "./transport.ts";
 
@@ -249,7 +249,7 @@ export class PeerRoutes {
         refuse("invalid_request", "Cannot join: a hello that says so is wanted first"),
       );
     // The proof covers the question: who changes it on its way does not get it answered.
-    const shown = shownIn(request, session, `caller join ${sha256(bytes)}`);
+    const shown = shownIn(request, session, `caller ${joinLabel(bytes)}`);
     const asker = auth.askerOf(shown);
     this.#sessions.delete(headerOf(request, sessionHeader));
     if (asker.unproven !== null && auth.members.ownerOf(asker.key) === null) {
