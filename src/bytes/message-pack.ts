@@ -28,6 +28,13 @@ export const unpackFromPeer = (bytes: Uint8Array): Unpacked => checked(bytes, un
 export const unpackFromStranger = (bytes: Uint8Array, valuesMax = 200_000): Unpacked =>
   checked(bytes, () => withObjects(withMaps.unpack(bytes)), valuesMax);
 
+/** What was read, if it is a list; else an empty one. */
+export const itemsOf = (read: Unpacked): readonly unknown[] =>
+  read.ok && Array.isArray(read.value) ? read.value : [];
+
+export const isCount = (value: unknown): value is number =>
+  typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
+
 function checked(
   bytes: Uint8Array,
   read: (bytes: Uint8Array) => unknown,

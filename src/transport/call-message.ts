@@ -8,7 +8,7 @@
 import { pack } from "msgpackr/pack";
 
 import { codes, Fault, type Refusal } from "../errors.ts";
-import { unpackFromPeer, unpackFromStranger } from "../bytes/message-pack.ts";
+import { isCount, itemsOf, unpackFromPeer, unpackFromStranger } from "../bytes/message-pack.ts";
 
 const callKinds = ["question", "answer", "fault", "cancel", "lost"] as const;
 
@@ -27,9 +27,7 @@ export function encodeCallMessage({ kind, id, verb, headLength }: CallMessage): 
 }
 
 export function decodeCallMessage(bytes: Uint8Array): CallMessage | null {
-  const read = unpackFromPeer(bytes);
-  if (!read.ok || !Array.isArray(read.value)) return null;
-  const [number, id, verb, headLength] = read.value as unknown[];
+  const [number, id, verb, headLength] = itemsOf(unpackFromPeer(bytes));
   const kind = callKinds[number as number] as CallMessage["kind"] | undefined;
   if (kind === undefined || !isCount(id) || !isCount(headLength) || typeof verb !== "string")
     return null;
@@ -52,9 +50,7 @@ export function decodeFault(bytes: Uint8Array): Fault {
 
 /** Null when the bytes are no fault. Whoever listens at a peer's address can answer a hello with one. */
 export function readFault(bytes: Uint8Array): Fault | null {
-  const read = unpackFromStranger(bytes);
-  if (!read.ok || !Array.isArray(read.value)) return null;
-  const [code, detail, sideEffects, members] = read.value as unknown[];
+  const [code, detail, sideEffects, members] = itemsOf(unpackFromStranger(bytes));
   if (typeof code !== "string" || !Object.hasOwn(codes, code) || typeof detail !== "string")
     return null;
   return new Fault(code as keyof typeof codes, detail, {
@@ -62,9 +58,6 @@ export function readFault(bytes: Uint8Array): Fault | null {
     members: isRecord(members) ? members : {},
   });
 }
-
-const isCount = (value: unknown): value is number =>
-  typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
 
 const isRecord = (value: unknown): value is Record<string, unknown> =>
   typeof value === "object" && value !== null && !Array.isArray(value);

@@ -17,7 +17,7 @@ import { createHash } from "node:crypto";
 import { pack } from "msgpackr/pack";
 import { crc32c } from "../bytes/crc32c.ts";
 import type { Level, LevelsTold } from "../levels.ts";
-import { unpackFromStranger } from "../bytes/message-pack.ts";
+import { isCount, itemsOf, unpackFromStranger } from "../bytes/message-pack.ts";
 import type { Proof } from "./peer-auth.ts";
 
 export const nonceBytes = 16;
@@ -60,7 +60,7 @@ export function decodeHello(bytes: Uint8Array): HelloRequest | null {
   const [told, purpose, clusterId, from, to, bootId, nonce, certificate] = listIn(bytes);
   const levels = unpackLevels(told);
   if (purpose !== "join" && (purpose !== "lanes" || levels === null)) return null;
-  if (!isName(clusterId) || !isId(from) || !isId(to) || !isName(bootId)) return null;
+  if (!isName(clusterId) || !isCount(from) || !isCount(to) || !isName(bootId)) return null;
   if (!isBytes(nonce, nonceBytes) || typeof certificate !== "string") return null;
   return { levels, purpose, clusterId, from, to, bootId, nonce, certificate };
 }
@@ -87,7 +87,7 @@ export function decodeHelloAnswer(bytes: Uint8Array): DecodedAnswer | null {
   if (!isBytes(said) || !isBytes(mac) || !isBytes(signature)) return null;
   const [told, clusterId, nodeId, bootId, nonce, session, certificate] = listIn(said);
   const levels = unpackLevels(told);
-  if (levels === null || !isName(clusterId) || !isId(nodeId) || !isName(bootId)) return null;
+  if (levels === null || !isName(clusterId) || !isCount(nodeId) || !isName(bootId)) return null;
   if (!isBytes(nonce, nonceBytes) || !isBytes(session, sessionBytes)) return null;
   if (typeof certificate !== "string") return null;
   return {
@@ -119,8 +119,8 @@ const packLevels = ({ range, committed }: LevelsTold): readonly unknown[] =>
 function unpackLevels(packed: unknown): LevelsTold | null {
   if (!Array.isArray(packed)) return null;
   const [oldest, newest, level, version] = packed as unknown[];
-  if (!isId(oldest) || !isId(newest) || oldest > newest) return null;
-  const committed: Level | null = isId(level) && isName(version) ? { level, version } : null;
+  if (!isCount(oldest) || !isCount(newest) || oldest > newest) return null;
+  const committed: Level | null = isCount(level) && isName(version) ? { level, version } : null;
   return { range: [oldest, newest], committed };
 }
 
@@ -148,13 +148,10 @@ export function decodeProof(text: string): Proof {
 
 function listIn(bytes: Uint8Array): readonly unknown[] {
   // A copy, because what is read refers to the bytes and is kept.
-  const read = unpackFromStranger(new Uint8Array(bytes));
-  return read.ok && Array.isArray(read.value) ? (read.value as unknown[]) : [];
+  return itemsOf(unpackFromStranger(new Uint8Array(bytes)));
 }
 
 const isName = (value: unknown): value is string =>
   typeof value === "string" && value.length <= 255;
-const isId = (value: unknown): value is number =>
-  typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
 const isBytes = (value: unknown, length?: number): value is Uint8Array =>
   value instanceof Uint8Array && (length === undefined || value.length === length);

@@ -8,10 +8,10 @@
 // and never throws. Left to others: whether it is believed (hosted-replica.ts).
 
 import { pack } from "msgpackr/pack";
-import { unpack } from "msgpackr/unpack";
 
 import type { ConfState } from "../../../raft/types.ts";
 import { joinBytes } from "../../bytes/join.ts";
+import { isCount, itemsOf, unpackFromPeer } from "../../bytes/message-pack.ts";
 import { packetKinds } from "./packet-kinds.ts";
 
 export interface InitialConfiguration {
@@ -40,23 +40,14 @@ export function encodeInitialConfiguration(
 }
 
 export function decodeInitialConfiguration(head: Uint8Array): DecodedConfiguration | null {
-  let values: unknown;
-  try {
-    values = unpack(head.slice(1));
-  } catch {
-    return null;
-  }
-  if (!Array.isArray(values) || values.length !== 9 || typeof values[0] !== "string") return null;
+  const values = itemsOf(unpackFromPeer(head.slice(1)));
+  if (values.length !== 9 || typeof values[0] !== "string") return null;
   if (!values.slice(1, 4).every(isCount) || !values.slice(4, 8).every(isIds)) return null;
   const [logId, from, to, index] = values as [string, number, number, number];
   const [voters, votersOutgoing, learners, learnersNext] = values.slice(4, 8) as number[][];
   if (voters.length === 0) return null;
   const state = { voters, votersOutgoing, learners, learnersNext, autoLeave: values[8] === true };
   return { logId, from, to, index, state };
-}
-
-function isCount(value: unknown): boolean {
-  return Number.isSafeInteger(value) && (value as number) >= 0;
 }
 
 function isIds(value: unknown): boolean {
