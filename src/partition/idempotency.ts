@@ -9,7 +9,7 @@
 
 import { createHash } from "node:crypto";
 
-import { int32At } from "../bytes/big-endian.ts";
+import { uint32At } from "../bytes/big-endian.ts";
 import { limits } from "../limits.ts";
 
 export const hashBytes = 16;
@@ -158,7 +158,7 @@ export class KeyTable {
   }
 
   #bucketOf(hashes: Uint8Array, at: number): number {
-    return (int32At(hashes, at) >>> 0) % this.#capacity;
+    return uint32At(hashes, at) % this.#capacity;
   }
 
   /** The slot at the tail is filled: its key is remembered from now on. */

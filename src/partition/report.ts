@@ -35,13 +35,8 @@ export interface ControllerStatus extends LogStatus {
   readonly lastIndex?: number | undefined;
 }
 
-export interface PartitionReport {
-  /** Node id. */
+export interface PartitionReport extends LogStatus {
   readonly leader: number;
-  readonly term: number;
-  /** A change of the configuration is under way (joint consensus). */
-  readonly joint: boolean;
-  readonly members: readonly ReplicaMember[];
   readonly bounds: PartitionBounds;
   /** Live batch bytes. */
   readonly bytes: number;

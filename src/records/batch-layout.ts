@@ -79,9 +79,6 @@ export interface BatchHeader {
   readonly totalBytes: number;
   readonly baseOffset: number;
   readonly leaderEpoch: number;
-  readonly magic: number;
-  /** As stored; checkBatch compares it. */
-  readonly crc: number;
   /** Unsigned, 16 bits. */
   readonly attributes: number;
   /** null: a number that Kafka has not given. */
@@ -246,8 +243,6 @@ function readHeader(bytes: Uint8Array, at: number): BatchHeader | Refusal {
     totalBytes: batchBytesAt(bytes, at),
     baseOffset: baseOffsetAt(bytes, at),
     leaderEpoch: leaderEpochAt(bytes, at),
-    magic,
-    crc: uint32At(bytes, at + field.crc),
     attributes,
     codec: codecByNumber[attributes & attribute.codec] ?? null,
     timestampType: (attributes & attribute.logAppendTime) === 0 ? "CreateTime" : "LogAppendTime",

@@ -44,8 +44,6 @@ describe("inspectBatch()", () => {
       totalBytes: bytes.length,
       baseOffset: 2 ** 52 + 3,
       leaderEpoch: 2 ** 31 - 1,
-      magic: 2,
-      crc: expect.any(Number),
       attributes: 0x14,
       codec: "zstd",
       timestampType: "CreateTime",
