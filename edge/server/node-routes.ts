@@ -148,7 +148,7 @@ function isReady(call: RouteContext, purpose = "writes"): HttpAnswer {
   const ready = status.ready && why === null;
   // They name topics, nodes and files.
   const told = call.may("describe", theCluster)
-    ? { reason: why, warnings: [...status.warnings, ...security.warnings()] }
+    ? { reason: why, warnings: [...broker.warnings(), ...security.warnings()] }
     : {
         reason: why && (refusing?.detail ?? "DESCRIBE on the cluster is needed to see why"),
         warnings: [],

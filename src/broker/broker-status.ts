@@ -14,8 +14,6 @@ export interface BrokerStatus {
   readonly region: string | null;
   /** Why the node is not ready, or null. */
   readonly reason: string | null;
-  /** What somebody should look after though the node works. */
-  readonly warnings: readonly string[];
   readonly topics: number;
   readonly partitions: number;
 }

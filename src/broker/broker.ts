@@ -564,7 +564,10 @@ export interface Broker {
   readonly shares: () => Promise<ShareVerbs>;
   /** What the cluster's level allows, as far as this node has heard. It can rise while the node runs. */
   readonly levels: Pick<Levels, "written" | "writes" | "refusal">;
+  /** Cheap: requests ask it. */
   status(): BrokerStatus;
+  /** What somebody should look after though the node works. Cost: O(partitions in use). */
+  warnings(): readonly string[];
   metrics(): Readonly<Record<string, number>>;
   /** Stops taking appends, drains, closes. Idempotent. */
   close(): Promise<void>;

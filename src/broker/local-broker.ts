@@ -214,7 +214,6 @@ export class LocalBroker implements Broker {
       readyForReads: this.#unreadable() === null && !controller.state.removedNodes.has(nodeId),
       region: this.#parts.logs.regions.map.own,
       reason,
-      warnings: this.#warnings(),
       topics: topics.count,
       partitions: controller.state.partitions,
     };
@@ -283,7 +282,7 @@ export class LocalBroker implements Broker {
     await journal.close();
   }
 
-  #warnings(): readonly string[] {
+  warnings(): readonly string[] {
     const { host, journal, logs, controller } = this.#parts;
     // What it knows is out of date, and its advice would be taken to a healthy cluster.
     if (controller.state.removedNodes.has(this.#parts.nodeId)) return [];

@@ -50,7 +50,7 @@ test.each<ConfigValues>([brief, { "log.cleanup.policy": "compact" }])(
   async (settings) => {
     const cluster = await oneDiffers(settings);
     expect(await readAtThird(cluster)).toEqual(written);
-    expect(cluster.broker(3).status().warnings.join()).toContain("on node 1: nothing is deleted");
+    expect(cluster.broker(3).warnings().join()).toContain("on node 1: nothing is deleted");
   },
 );
 
@@ -69,7 +69,7 @@ test("a member that is down keeps its say, and records expire once all agree", a
   await restart(cluster, 2, brief);
   await cluster.world.run(15_000);
   expect(await readAtThird(cluster)).toBe("offset_out_of_range");
-  expect(cluster.living.flatMap(({ broker }) => broker.status().warnings)).toEqual([]);
+  expect(cluster.living.flatMap(({ broker }) => broker.warnings())).toEqual([]);
 });
 
 test("a member that is removed has no say", async () => {
@@ -85,7 +85,7 @@ test("a member that is removed has no say", async () => {
 
 test("a member is heard, and warned of, before anything is due", async () => {
   const cluster = await oneDiffers({ "log.retention.ms": "20000" });
-  expect(cluster.broker(1).status().warnings.join()).toContain("on node 3: nothing is deleted");
+  expect(cluster.broker(1).warnings().join()).toContain("on node 3: nothing is deleted");
 });
 
 /** All have a brief retention, but node 3 gets that refusal when it asks node 1 for its defaults. */
@@ -138,7 +138,7 @@ test("offsets and transactional ids are kept as long as the member says that kee
   ];
   await cluster.world.run(100_000);
   expect(await kept()).toEqual([7, true]);
-  expect(cluster.broker(1).status().warnings.join()).toContain("offsets.retention.minutes");
+  expect(cluster.broker(1).warnings().join()).toContain("offsets.retention.minutes");
   await cluster.world.run(90_000);
   expect(await kept()).toEqual([-1, false]);
 });

@@ -161,7 +161,7 @@ test("a damaged row is named, never served, and what is whole around it is", asy
   expect(await values(0, 2)).toBe("storage_damaged");
   expect(await values(0, 3)).toEqual(["d"]);
   expect(await values(1, 0)).toEqual(["other"]);
-  expect(after.status().warnings).toEqual([
+  expect(after.warnings()).toEqual([
     expect.stringMatching(
       /^stored data of 1 partitions are damaged on this node, the first is t-0, at offset 2:/,
     ),

@@ -53,7 +53,7 @@ test("writes go on when the leader's disk is full, and it gets its leadership ba
 test("a node with room warns of the others' full disks, for as long as they are", async () => {
   const { cluster, leader, followers } = await written(3);
   await fill(cluster, followers);
-  const warnings = () => leader.broker.status().warnings.join();
+  const warnings = () => leader.broker.warnings().join();
   await cluster.eventually("a warning", () => /disk of node \d and \d is full/.test(warnings()));
   for (const { store } of followers) store.disk.capacityBytes = Number.MAX_SAFE_INTEGER;
   await cluster.eventually("no warning", () => warnings() === "");

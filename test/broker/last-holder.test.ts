@@ -132,7 +132,7 @@ describe("a last write whose commit is not on the disk", () => {
     await write("y");
     expect(keptBy(holder)).toEqual({ setAside: "", unconfirmed: "b" });
     expect(holder.host.replica(logId)).toMatchObject({ damaged: false, nextOffset: 3 });
-    expect([holder.said, holder.broker.status().warnings]).toEqual([[], []]);
+    expect([holder.said, holder.broker.warnings()]).toEqual([[], []]);
   });
 
   test("is not copied where the others have it", async () => {

@@ -57,7 +57,7 @@ test.each([
     await write("1");
     await cluster.world.run(15_000);
     expect([...holder.setAside].join("")).toBe(kept);
-    expect(holder.broker.status().warnings).toEqual([]);
+    expect(holder.broker.warnings()).toEqual([]);
   },
   30_000,
 );

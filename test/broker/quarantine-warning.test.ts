@@ -12,7 +12,7 @@ test("a node warns for as long as its quarantine lasts", async () => {
   other.crash();
   restore();
   await start(node);
-  expect(node.broker.status().warnings).toEqual([expect.stringContaining("in quarantine")]);
+  expect(node.broker.warnings()).toEqual([expect.stringContaining("in quarantine")]);
   await start(other);
-  expect(node.broker.status().warnings).toEqual([]);
+  expect(node.broker.warnings()).toEqual([]);
 }, 60_000);

@@ -86,7 +86,7 @@ test("a partition that alone has lost its majority goes on with its best copy, a
   expect(lost).toMatchObject({ ok: false, sideEffects: "unknown" });
   const refused = await cluster.until(cluster.append(1, "t", ["c"], { timeoutMs: 5_000 }), 60_000);
   expect(refused).toMatchObject({ ok: false, detail: expect.stringContaining("cluster recover") });
-  expect(cluster.broker(1).status().warnings).toEqual([
+  expect(cluster.broker(1).warnings()).toEqual([
     expect.stringMatching(/t-0 has no leader.*cluster recover/),
   ]);
   const plan = await cluster.until(cluster.broker(1).cluster.recoveryPlan());
@@ -107,7 +107,7 @@ test("a partition that alone has lost its majority goes on with its best copy, a
   const all = ["a", "b", "d", "c"];
   for (const node of damaged)
     expect(await cluster.until(cluster.read(node.nodeId, "t", options))).toEqual(all);
-  expect(cluster.broker(1).status().warnings).toEqual([]);
+  expect(cluster.broker(1).warnings()).toEqual([]);
 });
 
 test("a node that is cut off from the leader alone names it, and neither advises nor plans a recovery", async () => {

@@ -153,7 +153,7 @@ test("of a damaged block only what lies behind a learner's end is given up", asy
 }, 60_000);
 
 const waitsOf = ({ broker }: BrokerNode) =>
-  broker.status().warnings.filter((warning) => warning.startsWith("new replicas"));
+  broker.warnings().filter((warning) => warning.startsWith("new replicas"));
 
 test("nothing is given up while the learner that has it cannot read it", async () => {
   const { cluster, voter, early, late, append, expectOnAll } = await growing();

@@ -54,7 +54,7 @@ test.each([[["a"]], [["a", "a", "a"]]])(
       await restart(cluster, 40 * day);
       expect(await expired(cluster)).toBe(0);
       expect((await write(cluster)).logAppendTime).toBeGreaterThan(cluster.world.now() + 39 * day);
-      expect(cluster.broker(1).status().warnings.join()).not.toContain("clock");
+      expect(cluster.broker(1).warnings().join()).not.toContain("clock");
     }
   },
 );

@@ -11,7 +11,7 @@ const refuseRoom = ({ setAside }: BrokerNode) =>
     throw new Error("ENOSPC");
   });
 
-const warningsOf = ({ broker }: BrokerNode) => broker.status().warnings.join("\n");
+const warningsOf = ({ broker }: BrokerNode) => broker.warnings().join("\n");
 
 /** Node 5 alone has "b" and "c": nodes 3 and 4 have gone on with "x". */
 async function parted() {

@@ -35,7 +35,7 @@ test.each([1, 3])("a leader's clock is 40 days ahead for 3 s, of %d nodes", asyn
   const { idempotencyExpires } = await write(cluster, "during");
   expect(idempotencyExpires).toBeLessThan(cluster.world.now() + 2 * day);
   for (const { broker } of cluster.living) await cluster.until(broker.runRetention(), 60_000);
-  expect(wrong.broker.status().warnings.join()).toContain("40 days ahead");
+  expect(wrong.broker.warnings().join()).toContain("40 days ahead");
   await cluster.world.run(3_000);
   wrong.clockAheadMs = 0;
 
@@ -43,7 +43,7 @@ test.each([1, 3])("a leader's clock is 40 days ahead for 3 s, of %d nodes", asyn
   const after = await write(cluster, "after");
   expect(after).toMatchObject({ baseOffset: 2, logStartOffset: 0 });
   expect(after.idempotencyExpires).toBeLessThan(cluster.world.now() + 2 * day);
-  for (const { broker } of cluster.living) expect(broker.status().warnings).toEqual([]);
+  for (const { broker } of cluster.living) expect(broker.warnings()).toEqual([]);
 });
 
 async function createStamped(cluster: BrokerCluster, replicas: readonly number[]): Promise<void> {
@@ -99,7 +99,7 @@ test.each([
 
   const { logAppendTime, baseOffset } = await write(cluster, "new");
   expect(logAppendTime).toBeGreaterThan(cluster.world.now() - 60_000);
-  expect(cluster.broker(2).status().warnings.join()).toContain("40 days behind");
+  expect(cluster.broker(2).warnings().join()).toContain("40 days behind");
   await cluster.until(cluster.node(3).start());
   await expectKept(cluster, "new", baseOffset);
 });
@@ -244,7 +244,7 @@ test("a member alone whose clock is behind its last write goes on from there unt
   granted(outcome);
   expect(timestamp).toBeGreaterThan(cluster.world.now() - 60_000);
   expect(await cluster.until(cluster.read(1, "sole"))).toEqual(["old", "a"]);
-  expect(cluster.broker(1).status().warnings.join()).toContain("32 days behind its last write");
+  expect(cluster.broker(1).warnings().join()).toContain("32 days behind its last write");
 
   cluster.node(1).clockAheadMs = 8 * day;
   expect(cluster.node(1).host.clock.wall()).toBe(cluster.world.now() + 8 * day);

@@ -35,9 +35,9 @@ test("a node warns of a batch that stops compaction, and goes on once it is dele
   });
   await put("c1");
   await cluster.eventually("failures", () => broker.metrics().compaction_failures_total > 1);
-  expect(broker.status().warnings.join()).toMatch(/t-0: .*offsets 0 to 0: .*stricter now/);
+  expect(broker.warnings().join()).toMatch(/t-0: .*offsets 0 to 0: .*stricter now/);
 
   must(await cluster.until(broker.records.deleteRecords(topic, 0, 1)));
-  await cluster.eventually("no warning", () => broker.status().warnings.length === 0);
+  await cluster.eventually("no warning", () => broker.warnings().length === 0);
   expect(broker.metrics().compaction_passes_total).toBe(2);
 });

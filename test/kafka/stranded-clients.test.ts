@@ -38,10 +38,8 @@ test("a removed node says that, and gives no advice about the cluster", async ()
     });
     return broker.records.isOffline("t", 0);
   });
-  expect(broker.status()).toMatchObject({
-    reason: expect.stringContaining("was removed"),
-    warnings: [],
-  });
+  expect(broker.status().reason).toContain("was removed");
+  expect(broker.warnings()).toEqual([]);
 }, 30_000);
 
 test("a node that is cut off names the others once, and ends librdkafka's connection if it asks again", async () => {

@@ -42,12 +42,12 @@ test("the node says why dead letters wait, and they follow the group to another 
   await queue.send(["no key"]);
   await queue.settle(await queue.lease(), { type: "reject" });
   await queue.pass(1_000);
-  const { warnings } = queue.broker.status();
+  const warnings = queue.broker.warnings();
   must(await queue.configure({ "errors.deadletterqueue.topic.name": deadLetterTopic }));
   await queue.lease({ waitMs: 11_000 });
   expect(await queue.deadLetters()).toMatchObject([{ value: "no key" }]);
   expect(warnings.join()).toMatch(/group workers .* to keyed: .*key/);
-  expect(queue.broker.status().warnings).toEqual([]);
+  expect(queue.broker.warnings()).toEqual([]);
 });
 
 test("a record with the most headers becomes a dead letter, and holds up no other", async () => {

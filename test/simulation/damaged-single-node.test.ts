@@ -134,7 +134,7 @@ describe.each(["with --peer", "without --peer"])("a single node %s", (kind) => {
       const { node, lines, start, append, create } = singleNode(site, kind);
       const retain = (ms: number) => retainFor(site, node, { topic: "t", ms });
       const logStart = () => logStartOf(node, "t");
-      const holds = () => node.broker!.status().warnings.some((one) => /delete nothing/.test(one));
+      const holds = () => node.broker!.warnings().some((one) => /delete nothing/.test(one));
       retain(60_000);
       const longer = retain(86_400_000);
       if (where === "in the middle") create("u");
@@ -186,7 +186,7 @@ describe.each(["with --peer", "without --peer"])("a single node %s", (kind) => {
         expect(start()).toMatch(how === "refuses" ? /disk is full. Nothing is lost/ : /Broken off/);
       }
       expect(start()).toBeNull();
-      expect(node.broker!.status().warnings.join()).toContain("delete nothing");
+      expect(node.broker!.warnings().join()).toContain("delete nothing");
     },
   );
 
@@ -204,7 +204,7 @@ describe.each(["with --peer", "without --peer"])("a single node %s", (kind) => {
       return remove(names);
     };
     expect(start()).toBeNull();
-    expect(node.broker!.status().warnings.join()).toContain("delete nothing");
+    expect(node.broker!.warnings().join()).toContain("delete nothing");
   });
 
   test("holds cleanup behind a start that gave up the last changes and failed early", () => {
@@ -223,7 +223,7 @@ describe.each(["with --peer", "without --peer"])("a single node %s", (kind) => {
     opening.mockImplementationOnce(open).mockImplementationOnce(() => Promise.reject(brokenOff));
     expect(start({ acceptLoss: true })).toMatch(/Broken off/);
     expect(start()).toBeNull();
-    expect(node.broker!.status().warnings.join()).toContain("delete nothing");
+    expect(node.broker!.warnings().join()).toContain("delete nothing");
   });
 
   test("holds cleanup also where the start that passed over a command has failed early", () => {
@@ -234,7 +234,7 @@ describe.each(["with --peer", "without --peer"])("a single node %s", (kind) => {
     submit.mockResolvedValueOnce(refuse("storage_full", "No room"));
     expect(start({ acceptLoss: true })).toMatch(/No room/);
     expect(start()).toBeNull();
-    expect(node.broker!.status().warnings.join()).toContain("delete nothing");
+    expect(node.broker!.warnings().join()).toContain("delete nothing");
   }, 60_000);
 
   test("passes over no command while the disk refuses the note of a hold", () => {
@@ -247,7 +247,7 @@ describe.each(["with --peer", "without --peer"])("a single node %s", (kind) => {
     }
     expect(start()).toMatch(/start once with --accept-loss$/);
     expect(start({ acceptLoss: true })).toBeNull();
-    expect(node.broker!.status().warnings.join()).toContain("delete nothing");
+    expect(node.broker!.warnings().join()).toContain("delete nothing");
   }, 60_000);
 
   test("keeps its cluster's id where the start that accepts a loss is the first to meet it", () => {
@@ -313,7 +313,7 @@ describe.each(["with --peer", "without --peer"])("a single node %s", (kind) => {
   test("warns of lost flushes with advice, until its next start", () => {
     using site = new Site(1);
     const { node, start, append } = singleNode(site, kind);
-    const warnings = () => node.broker!.status().warnings.filter((one) => /lost/.test(one));
+    const warnings = () => node.broker!.warnings().filter((one) => /lost/.test(one));
     append("t");
     node.kill();
     node.store.loseFlush(node.store.entries().find(({ batchBytes }) => batchBytes > 0)!);

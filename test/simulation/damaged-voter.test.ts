@@ -197,7 +197,7 @@ test.each([10, 17, 19, 24])(
       site.run(1);
     }
     site.run(5_000);
-    expect(voter.broker!.status().warnings.join()).toContain("delete nothing");
+    expect(voter.broker!.warnings().join()).toContain("delete nothing");
     expect(logStartOf(learner, "far")).toBe(0);
   },
   60_000,

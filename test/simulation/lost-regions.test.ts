@@ -45,7 +45,7 @@ test("a burned region is drained, replaced by empty nodes and undrained, as docs
     for (const { nodeId } of lost) site.await(cluster.setMaintenance(nodeId, mode));
     demand(site, mode, () => state().unsettled === 0 && holds());
   };
-  const warnings = () => node(2).broker!.status().warnings.join();
+  const warnings = () => node(2).broker!.warnings().join();
   for (const { machine } of lost) machine.replaceFolder(null);
   site.run(3_000);
   settle("drain", () => !voters().includes("ap"));

@@ -88,7 +88,7 @@ describe.each(Object.entries(faults))("the newest saved state, when %s", (_, har
   test("is reported where its copy is damaged too, until that is put back", () => {
     using site = tiered(1);
     const [node] = site.machines;
-    const warnings = () => site.broker.status().warnings.filter((one) => /saved states/.test(one));
+    const warnings = () => site.broker.warnings().filter((one) => /saved states/.test(one));
     const [copy] = filesOf(node);
     harm(node);
     node.store.disk.flip(copy, 12);

@@ -166,7 +166,7 @@ function check(node: SingleNode, { lost, isNamed }: Loss): void {
   const records = node.records.filter(({ topic }) => topics.includes(topic));
   for (const start of [1, 2]) {
     node.start();
-    const warnings = node.broker.status().warnings.join();
+    const warnings = node.broker.warnings().join();
     if (!isLost(node.commands.get("gone")!)) expect(node.broker.topics.named("gone")).toBeFalsy();
     for (const record of records) {
       const found = node.read(record);

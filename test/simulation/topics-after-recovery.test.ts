@@ -87,7 +87,7 @@ test("no node deletes by the recovered configs until the one that had them has s
   site.run(6_000);
   expect(site.await(recover(1))).toMatchObject({ ok: true });
   site.run(10_000);
-  const warnings = (nodeId: number) => node(nodeId).broker!.status().warnings.join();
+  const warnings = (nodeId: number) => node(nodeId).broker!.warnings().join();
   expect(logStartOf(node(1), "t")).toBe(0);
   expect(warnings(1)).toMatch(/delete nothing.*restart this node/);
 
@@ -111,8 +111,8 @@ test("every node warns that one disk acknowledges alone, until the third node is
   const { node, check } = recovered(site);
   const warns = (id: number) =>
     node(id)
-      .broker!.status()
-      .warnings.some((text) => text.includes("t-0 on node 1"));
+      .broker!.warnings()
+      .some((text) => text.includes("t-0 on node 1"));
   expect(warns(1)).toBe(true);
   node(2).start();
   site.run(10_000);

@@ -93,7 +93,7 @@ test("an object whose records the log has too goes, but not while cleanup is hel
   const [key] = site.eu.objects.keys();
   loseLastChange(site);
   site.run(3_000);
-  expect(site.broker.status().warnings.join()).toContain("tiering delete nothing");
+  expect(site.broker.warnings().join()).toContain("tiering delete nothing");
   expect(site.eu.objects.has(key)).toBe(true);
   site.restartAll();
   site.until("it goes", () => !site.eu.objects.has(key));
@@ -114,7 +114,7 @@ test("offsets that have jumped are no damage to alert on", () => {
   loseLastChange(site);
   site.restartAll();
   expect(site.offset("latest")).toBeGreaterThan(100_000_000);
-  expect(site.broker.status().warnings).toEqual([]);
+  expect(site.broker.warnings()).toEqual([]);
   expect(healthSamples(site.broker)).toContainEqual(
     expect.objectContaining({ name: "rivulet_replicas_with_damage", value: 0 }),
   );

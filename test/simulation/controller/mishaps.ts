@@ -98,4 +98,4 @@ function startInTurn(site: Site, random: Stream): void {
 }
 
 const isHonest = ({ broker, clock }: Machine): boolean =>
-  broker?.status().warnings.some((text) => text.includes("clock")) === (clock.offsetMs !== 0);
+  broker?.warnings().some((text) => text.includes("clock")) === (clock.offsetMs !== 0);
