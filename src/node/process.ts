@@ -12,7 +12,6 @@
 
 import { createReadStream } from "node:fs";
 import process from "node:process";
-import { isatty } from "node:tty";
 import type { World } from "../world.ts";
 import type { Log } from "./logs.ts";
 
@@ -40,7 +39,8 @@ export function stopWish(world: World, log: Log, reload?: () => void): Promise<S
         process.exit(code);
       }
     };
-    const stay = reload ?? ([0, 1, 2].some(isatty) ? null : () => undefined);
+    // Not its input, which POSIX lets nohup leave at the terminal.
+    const stay = reload ?? (process.stdout.isTTY || process.stderr.isTTY ? null : () => undefined);
     for (const [name, number] of Object.entries(signals))
       process.on(name, name === "SIGHUP" && stay ? stay : () => wish(name, 128 + number));
     watchLauncher(() => wish("the launcher is gone", 1));
