@@ -270,8 +270,8 @@ export interface ClusterNode extends Pick<NodeState, "maintenance" | "absent"> {
   readonly removing: boolean;
   /** Deleted topics whose names are held, and whose deletion it has not confirmed. */
   readonly unconfirmedDeletions: number;
-  /** Partitions that it leads, as far as the answering node knows. */
-  readonly leads: number;
+  /** Partitions that it leads, as far as the answering node knows; null without `countsLeads`. */
+  readonly leads: number | null;
   /** How far its clock is ahead of the nodes' median, ms; null: the answering node has not heard. Beyond a minute
    *  either way nothing expires by it. */
   readonly clockAheadMs: number | null;

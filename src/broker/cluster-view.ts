@@ -58,7 +58,7 @@ export interface ClusterQuery {
   readonly limit?: number;
   /** What this node knows by itself; nobody is asked, nothing is waited for (members only where it leads). */
   readonly local?: boolean;
-  /** Unless `local`: for the nodes' `leads`, the leaders of partitions without a replica here are asked too. */
+  /** Tells the nodes' `leads`. Cost: O(partitions); unless `local`, the leaders of those without a replica here are asked. */
   readonly countsLeads?: boolean;
 }
 
@@ -122,7 +122,7 @@ export class ClusterView {
     const { controller, topics, nodeId, logs } = this.#parts;
     const named = of.topic === undefined ? null : topics.byName(of.topic);
     if (of.topic !== undefined && named === null) return unknownTopic(of.topic);
-    const all = topics.all();
+    const all = named === null || of.countsLeads === true ? topics.all() : [];
     const asked = named === null ? all.filter(({ name }) => of.shows?.(name) !== false) : [named];
     const shown = pageOf(asked, of);
     const logIds = shown.map(({ topic, partition }) => topic.logId(partition));
@@ -133,11 +133,14 @@ export class ClusterView {
       !isLocal && of.countsLeads === true ? this.#learnLeaders(all) : null,
     ]);
     if (!isLocal) logs.noteLeaders(reports);
-    const leads = this.#leads(all);
+    const leads = of.countsLeads === true ? this.#leads(all) : null;
     return {
       clusterId: controller.state.clusterId ?? "",
       nodeId,
-      nodes: this.nodes().map((node) => ({ ...node, leads: leads.get(node.nodeId) ?? 0 })),
+      nodes: this.nodes().map((node) => ({
+        ...node,
+        leads: leads && (leads.get(node.nodeId) ?? 0),
+      })),
       level: upgradeHere(controller),
       controller: controllerGroup,
       partitions: shown.map((place) => this.#partition(place, reports, of)),

@@ -11,7 +11,7 @@ describe("the cluster of one node", () => {
     must(await broker.topics.create({ name: "other" }));
     const member = { nodeId: 1, incarnation: 1, voter: true, inSync: true, lagMs: 0 };
     const status = { leader: 1, joint: false, members: [member] };
-    expect(must(await broker.cluster.status({ topic: "t" }))).toMatchObject({
+    expect(must(await broker.cluster.status({ topic: "t", countsLeads: true }))).toMatchObject({
       nodeId: 1,
       clusterId: broker.status().clusterId,
       nodes: [{ nodeId: 1, version: "0.1.0", state: "up", replicas: 4, leads: 4 }],
@@ -22,7 +22,10 @@ describe("the cluster of one node", () => {
       ],
       partitionsTotal: 2,
     });
-    expect(must(await broker.cluster.status()).partitionsTotal).toBe(4);
+    expect(await broker.cluster.status()).toMatchObject({
+      partitionsTotal: 4,
+      nodes: [{ leads: null }],
+    });
     expect(broker.cluster.leaderOf("t", 1)).toEqual({ nodeId: 1, leaderEpoch: 0, http: null });
     expect(broker.cluster.leaderOf("t", 2)).toBeNull();
     expect(broker.cluster.leaderOf("nope", 0)).toBeNull();

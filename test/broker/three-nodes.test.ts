@@ -72,7 +72,7 @@ describe("three nodes", () => {
     dead.crash();
     const { cluster: view } = cluster.living[0].broker;
     await cluster.eventually("its silence", () => !view.reaches(dead.nodeId));
-    const { partitions, nodes } = must(await cluster.until(view.status()));
+    const { partitions, nodes } = must(await cluster.until(view.status({ countsLeads: true })));
     expect(partitions.map(({ leader }) => leader)).toEqual([null]);
     expect(nodes.map(({ leads }) => leads)).toEqual([0, 0, 0]);
   });
@@ -298,7 +298,9 @@ describe("three nodes", () => {
         await cluster.until(cluster.broker(asked).cluster.transferLeadership("controller", nodeId)),
       );
       must(await cluster.until(cluster.append(asked, "t", [`${nodeId}`])));
-      const status = must(await cluster.until(cluster.broker(asked).cluster.status()));
+      const status = must(
+        await cluster.until(cluster.broker(asked).cluster.status({ countsLeads: true })),
+      );
       expect(status.controller).toMatchObject({ leader: nodeId, joint: false });
       expect(status.controller.members.map((one) => one.nodeId)).toEqual(all);
       expect(status.partitions).toMatchObject([{ topic: "t", partition: 0, leader: nodeId }]);
