@@ -43,6 +43,7 @@ const env: Record<string, string | undefined> = {
 };
 let addresses: string[] = [];
 let kafka: Kafka;
+let cleanerBackoffMs = 15_000;
 
 function spawn(line: string) {
   return Bun.spawn([...program, ...line.split(" ")], {
@@ -71,6 +72,7 @@ async function rivulet(line: string): Promise<string> {
 async function startNode(i: number): Promise<void> {
   const args = ["--http", addresses[i], "--kafka", addresses[3 + i], "--peer", addresses[6 + i]];
   args.push("--config", "group.initial.rebalance.delay.ms=0");
+  args.push("--config", `log.cleaner.backoff.ms=${cleanerBackoffMs}`);
   args.push("--auth", "on");
   if (i > 0) args.push("--join", `http://${addresses[0]}`);
   const secret = { RIVULET_CLUSTER_SECRET: `secret of ${addresses[0]}, long enough to be taken` };
@@ -326,6 +328,8 @@ try {
 
   await Promise.all(nodes.map((node) => node.killHard()));
   for (const i of [0, 1, 2]) rmSync(join(dir, String(i)), { recursive: true });
+  // Else it may compact what the source had not, before that is compared.
+  cleanerBackoffMs = 3_600_000;
   await startCluster();
   console.log("All three nodes are destroyed. Into three empty ones:");
   await rivulet(`restore ${location} --keep-id --yes`);
