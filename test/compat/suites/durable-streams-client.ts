@@ -21,9 +21,11 @@ interface Client {
     flush(): Promise<void>;
     close(last?: string): Promise<unknown>;
   };
-  stream(
-    options: object,
-  ): Promise<{ jsonStream(): AsyncIterable<unknown>; json(): Promise<unknown[]> }>;
+  stream(options: object): Promise<{
+    jsonStream(): AsyncIterable<unknown>;
+    json(): Promise<unknown[]>;
+    closed: Promise<void>;
+  }>;
   createFetchWithBackoff(inner: Fetch): Fetch;
 }
 type Fetch = (url: string | URL, init?: RequestInit) => Promise<Response>;
@@ -114,8 +116,10 @@ async function follow(client: Client, options: object): Promise<unknown[]> {
     // Each message is one record.
     const offset = `${"0".repeat(16)}_${String(messages.length).padStart(16, "0")}`;
     try {
-      for await (const message of (await client.stream({ ...options, offset })).jsonStream())
-        messages.push(message);
+      const answer = await client.stream({ ...options, offset });
+      // It rejects with what the loop throws.
+      answer.closed.catch(() => undefined);
+      for await (const message of answer.jsonStream()) messages.push(message);
       return messages;
     } catch (fault) {
       if (tries === 10) throw fault;
