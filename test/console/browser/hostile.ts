@@ -53,7 +53,7 @@ test("strangers' text is shown as text, and cannot leave a copied command", asyn
   await tab.sees(".effect", "Appends");
   const [, , json, ...more] = argumentsOf(await tab.copied("curl"));
   expect([JSON.parse(json), more]).toEqual([
-    { records: [{ key: attack, value: attack, headers: [[attack, attack]] }] },
+    { records: [{ key: attack, value: attack, headers: [[attack, attack]], partition: 0 }] },
     [],
   ]);
   await tab.click("Cancel");
