@@ -19,7 +19,7 @@ const hasCaKey = (node: SecureMember) => existsSync(node.file("tls/ca.key"));
 const patiently = (what: string, look: () => Promise<boolean>) => until(what, look, 60_000);
 
 async function statusAt(node: SecureMember) {
-  type Log = { members: { voter: boolean; inSync: boolean }[] };
+  type Log = { joint: boolean; members: { voter: boolean; inSync: boolean }[] };
   const text = await node.cli("cluster status --json");
   return JSON.parse(text) as {
     clusterId: string;
@@ -29,12 +29,15 @@ async function statusAt(node: SecureMember) {
   };
 }
 
+/** Until a move has ended, its log may need the only voter that it had. */
 const untilWhole = (node: SecureMember) =>
   patiently("three voters in sync", async () => {
     const { nodes, controller, partitionList } = await statusAt(node);
     const counts = [controller, ...partitionList].map(
       ({ members }) => members.filter(({ voter, inSync }) => voter && inSync).length,
     );
+    const { moving } = JSON.parse(await node.cli("cluster rebalance --json")) as { moving: number };
+    if (moving > 0 || controller.joint) return false;
     return nodes.every(({ state }) => state === "up") && counts.every((count) => count === 3);
   });
 
