@@ -116,7 +116,7 @@ export class MemberService {
           ? `It has no readable identity.json of this cluster: restore that from a copy. Without one, or if this is a new disk that was started without --join, move all that the folder holds into DIR/set-aside/old, start once with --accept-loss --replace ${nodeId} --join URL, and go on without these records: rivulet cluster recover. They are printed by rivulet consume TOPIC --file DIR/set-aside/old --accept-loss`
           : `Restore it from a copy; or start once with --accept-loss --replace ${nodeId} --join URL, which sets the journal aside, and go on with what is left: rivulet cluster recover shows it. Records that it does not show are printed by rivulet consume TOPIC --file DIR/set-aside/TIME --accept-loss`;
       const detail = `${what}: what its damaged folder holds of ${namesOf(sole)} is nowhere else, so delete nothing. ${advice}`;
-      const mayPass = sole.every((place) => isMoving(controller.state, place));
+      const mayPass = areMoving(controller.state, sole);
       return refuse("policy_violation", detail, { members: { nodeId, mayPass } });
     }
     if (!isCurrent)
@@ -220,22 +220,23 @@ export class MemberService {
     acceptsLoss,
   }: JoinRequest): Refusal | null {
     if (nodeId === null || renews !== null) return null;
-    const refusal = (why: string) =>
+    const refusal = (why: string, mayPass = false) =>
       refuse("policy_violation", `Cannot replace node ${nodeId}: ${why}`, {
-        members: { nodeId, final: true },
+        members: { nodeId, final: true, mayPass },
       });
-    const node = this.#parts.controller.state.nodes.get(nodeId);
+    const { state } = this.#parts.controller;
+    const node = state.nodes.get(nodeId);
     if (node === undefined)
       return refusal("it is no member. Without --replace this one joins as a new node");
     if (this.#parts.reachable(nodeId)) return refusal("it is running");
     if (!fitsRegion(node, region)) return refusal(`its replicas belong in --region ${node.region}`);
     if (acceptsLoss === true) return null;
     const way = waysToGiveUp(nodeId);
-    const why = soleReason(this.#parts.controller.state, nodeId, {
+    const why = soleReason(state, nodeId, {
       lost: `Or go on without these records: ${way}. Then: rivulet cluster recover`,
       recovered: way,
     });
-    return why === null ? null : refusal(why);
+    return why === null ? null : refusal(why, areMoving(state, soleHoldings(state, nodeId)));
   }
 
   /** A new disk is sent all that the member had, which placement.only may forbid in another region. */
@@ -286,7 +287,8 @@ function addressFault(state: ClusterState, node: NodeState, request: JoinRequest
   const lost = soleHoldings(state, nodeId).filter((place) => !goesOnEmpty(state, nodeId, place));
   if (lost.length === 0) return null;
   const detail = `Cannot join at the address of node ${nodeId}: nobody else has ${namesOf(lost)}. If its folder still exists, start it on that first. If its disk is lost, go on without these records: ${waysToGiveUp(nodeId)}. Then: rivulet cluster recover`;
-  return refuse("policy_violation", detail, { members: { nodeId, final: true } });
+  const mayPass = areMoving(state, lost);
+  return refuse("policy_violation", detail, { members: { nodeId, final: true, mayPass } });
 }
 
 /** The second is for a node whose command line is fixed, as in a StatefulSet. */
@@ -329,9 +331,11 @@ function soleReason(
 
 type Holding = ReturnType<typeof soleHoldings>[number];
 
-/** The move may end without the node, and so show that others have the partition. */
-const isMoving = (state: ClusterState, { topic, partition }: Holding): boolean =>
-  state.topic(topic)!.moves.get(partition)?.settled === false;
+/** The moves may end without the node, and so show that others have the partitions. */
+const areMoving = (state: ClusterState, places: readonly Holding[]): boolean =>
+  places.every(
+    ({ topic, partition }) => state.topic(topic)!.moves.get(partition)?.settled === false,
+  );
 
 /** The node has not been back since a recovery began the log anew on another: only that gives a first incarnation to a node which
  *  the log did not begin with (recovery.ts). */

@@ -3,10 +3,23 @@
 import { expect, test } from "bun:test";
 
 import { formed } from "./controller/formed.ts";
+import type { Machine } from "./controller/machine.ts";
 import { Site } from "./controller/site.ts";
 import { demand } from "./controller/upkeep.ts";
 
-/** Node 3 had the only replica of "t". `start` returns why the machine at its address is refused. */
+type Flags = Partial<Pick<Machine, "replaces" | "acceptsLoss">>;
+
+/** Returns why it is refused. */
+function startEmpty(site: Site, machine: Machine, flags: Flags = {}) {
+  Object.assign(machine, { replaces: undefined, acceptsLoss: false }, flags);
+  machine.replaceFolder(null);
+  machine.pointAtOthers();
+  machine.start();
+  demand(site, "it is answered", () => (machine.broker ?? machine.failure) !== null);
+  return machine.failure?.message;
+}
+
+/** Node 3 had the only replica of "t". */
 function emptied(site: Site) {
   const cluster = formed(site, 3, [3]);
   const machine = cluster.node(3);
@@ -14,14 +27,7 @@ function emptied(site: Site) {
   cluster.lose([3]);
   machine.backUp();
   const folder = machine.copies.at(-1)!;
-  const start = (options: { replaces?: number; acceptsLoss?: boolean } = {}) => {
-    Object.assign(machine, { replaces: undefined, acceptsLoss: false }, options);
-    machine.replaceFolder(null);
-    machine.pointAtOthers();
-    machine.start();
-    demand(site, "it is answered", () => (machine.broker ?? machine.failure) !== null);
-    return machine.failure?.message;
-  };
+  const start = (flags?: Flags) => startEmpty(site, machine, flags);
   return { ...cluster, machine, folder, start };
 }
 
@@ -67,3 +73,24 @@ test("it is let in where a recovery has given those records up already", () => {
   site.run(10_000);
   expect([start(), machine.nodeId]).toEqual([undefined, 3]);
 }, 60_000);
+
+test.each([undefined, 3])(
+  "it waits for a move whose end the member did not live to tell (--replace %p)",
+  (replaces) => {
+    using site = new Site(1);
+    const { node, write, move, check } = formed(site, 3, [3]);
+    const machine = node(3);
+    site.await(write(1));
+    move([3, 2, 1]);
+    for (let hasEnded = false; !hasEnded; site.run(2)) {
+      const status = site.await(machine.broker!.cluster.status({ topic: "t", local: true }))!;
+      const [{ joint, members }] = "ok" in status ? [] : status.partitions;
+      hasEnded = !joint && members.filter(({ voter }) => voter).length === 3;
+    }
+    machine.kill();
+    expect(node(1).broker!.controller.state.unsettled).toBe(1);
+    expect(startEmpty(site, machine, { replaces })).toBeUndefined();
+    check();
+  },
+  60_000,
+);
