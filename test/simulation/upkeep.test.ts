@@ -386,7 +386,7 @@ test.each([
     site.run(2_000);
     site.configure = (node) => ({ ...node, peer: { ...node.peer!, replaces: 2 } });
     const machine = site.add();
-    site.run(500);
+    demand(site, "it gives up waiting for the move", () => machine.failure !== null);
     expect(machine.failure?.message).toContain("nobody else has t-0");
   },
   60_000,
