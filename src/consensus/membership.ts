@@ -132,6 +132,7 @@ export class Membership {
     if (planned === null) return Promise.resolve({ ok: true });
     if ("ok" in planned) return Promise.resolve(planned);
     const data = changePayload(planned, log.nextOffset, log.clock());
+    this.appends();
     const proposed = node.proposeConfChange(planned, { data, bytes: draftBytes(data) });
     if (!proposed.ok) return Promise.resolve(this.#refused(proposed.reason));
     return new Promise((resolve) => void (this.#change = { index: proposed.index, resolve }));
@@ -171,9 +172,8 @@ export class Membership {
 
   #refused(reason: ProposalRefusal): Refusal {
     const detail = `Cannot change the members of ${this.#logId}`;
-    if (reason === "changeRefused") {
+    if (reason === "changeRefused")
       return refuse("policy_violation", `${detail}: another change is under way`);
-    }
     return refuse(
       "not_leader_or_follower",
       `${detail}: this replica does not lead, or is handing over`,

@@ -67,6 +67,14 @@ describe("groups at rest", () => {
     expect(replica.propose(command(replica, "a"), replica.role.term).ok).toBe(true);
     for (const { behindMs } of replica.progress()) expect(behindMs).toBeLessThan(10);
   });
+
+  test("nor when a change of members ends the rest", async () => {
+    const cluster = await rested();
+    await cluster.world.run(2_000);
+    const { replica } = cluster.on(1);
+    void replica.changeMembers({ ...replica.members, learners: [{ nodeId: 3, incarnation: 2 }] });
+    for (const { behindMs } of replica.progress()) expect(behindMs).toBeLessThan(10);
+  });
 });
 
 describe("when the leaders' node is gone", () => {
