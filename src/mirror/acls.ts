@@ -5,13 +5,13 @@
 
 import { countWhile } from "../binary-search.ts";
 import type { RowChange } from "../cluster/security-state.ts";
+import { isMirrored } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault } from "../errors.ts";
 import { portions } from "../portions.ts";
 import { aclFault, aclTable, appliesTo, keyOf, type Acl } from "../security/acls.ts";
 import { theNode } from "../security/principals.ts";
-import type { Link } from "./ownership.ts";
-import { changeRows, checkSameOwners, type MirrorParts } from "./site.ts";
+import { changeRows, checkSameOwners, topicsOf, type MirrorParts } from "./site.ts";
 import { mirroredAclTable, mirrorTable, type Mirror } from "./tables.ts";
 
 const aclsPerCommand = 100;
@@ -21,6 +21,8 @@ type Names = Partial<Record<Acl["resourceType"], ReadonlySet<string>>>;
 type Parts = MirrorParts & { readonly mirror: Mirror };
 type Change = { readonly key: string; readonly acl: Acl; readonly adds: boolean };
 
+/** `topics`: the copies that follow the source. Others, as when it has deleted the topic, only lose rights: their denials stay,
+ *  for the records do. */
 export async function copyAcls(
   parts: Parts,
   theirs: readonly Acl[],
@@ -38,9 +40,9 @@ export async function copyAcls(
     ([key, row]) => row.mirror === mirror || (left.has(key) && row.acl.resourceType === "topic"),
   );
   // A group whose offsets are gone at the source must still lose its rights here.
-  const group = new Set(groupIds);
-  for (const [, { acl }] of copied) if (acl.resourceType === "group") group.add(acl.name);
-  const scope: Names = { topic: new Set(topics.map(({ name }) => name)), group };
+  const known = { topic: new Set<string>(), group: new Set(groupIds) };
+  for (const [, { acl }] of copied) known[acl.resourceType as keyof typeof known].add(acl.name);
+  const scope: Names = topics.length === 0 ? {} : { ...known, topic: namesOf(topics) };
   const [wanted, held] = [
     narrowed(theirs, scope),
     narrowed(security.rows(aclTable).values(), scope),
@@ -48,37 +50,24 @@ export async function copyAcls(
   const added = [...wanted]
     .filter(([key]) => !held.has(key) || left.has(key))
     .map(([key, acl]) => ({ key, acl, adds: true }));
+  const all = topicsOf(parts, mirror);
+  const [copies, standing] = [namesOf(all.filter(isMirrored)), narrowed(theirs, known)];
+  // What this cluster has taken over, with its groups, is no longer the source's to decide.
+  const isOfSource = ({ resourceType, name }: Acl, key: string): boolean =>
+    resourceType === "group"
+      ? copies.size === all.length
+      : copies.has(name) || (!left.has(key) && parts.broker.controller.state.topic(name) === null);
   const removed = copied
-    .filter(([key, { acl }]) => !wanted.has(key) && scope[acl.resourceType]?.has(acl.name))
+    .filter(([key]) => !standing.has(key))
+    .filter(
+      ([key, { acl }]) =>
+        scope[acl.resourceType]?.has(acl.name) ||
+        (acl.permission === "allow" && isOfSource(acl, key)),
+    )
     .map(([key, { acl }]) => ({ key, acl, adds: false }));
   // What takes rights away goes first.
   const changes = [...added, ...removed].sort((a, b) => grants(a) - grants(b));
-  await commit(parts, topics, changes);
-}
-
-/** For copies that do not follow the source, as when it has deleted the topic. Denials stay, for the records do. */
-export async function revokeAcls(link: Link, topics: readonly TopicState[]): Promise<void> {
-  const names = new Set(topics.map(({ name }) => name));
-  const rights = [...link.security.rows(mirroredAclTable)].filter(
-    ([, { mirror, acl }]) =>
-      mirror === link.mirror.name &&
-      acl.permission === "allow" &&
-      acl.resourceType === "topic" &&
-      names.has(acl.name),
-  );
-  if (rights.length === 0) return;
-  // ACLs come with the last page of groups.
-  const { acls } = await link.remote.ask("clients", {
-    topics: "",
-    from: "\uffff",
-    takesPart: true,
-  });
-  if (acls === null) return;
-  const wanted = narrowed(acls, { topic: names });
-  const gone = rights.flatMap(([key, { acl }]) =>
-    wanted.has(key) ? [] : { key, acl, adds: false },
-  );
-  await commit(link, topics, gone);
+  await commit(parts, [...topics, ...all], changes);
 }
 
 async function commit(parts: Parts, topics: readonly TopicState[], changes: readonly Change[]) {
@@ -120,4 +109,5 @@ function coveredBy(acl: Acl, sorted: readonly string[]): readonly string[] {
   return sorted.slice(countWhile(sorted, isBefore), end);
 }
 
+const namesOf = (topics: readonly TopicState[]) => new Set(topics.map(({ name }) => name));
 const grants = ({ acl, adds }: Change) => Number(adds === (acl.permission === "allow"));

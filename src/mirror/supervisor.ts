@@ -7,7 +7,7 @@ import { isBeingRestored, isMirrored, isMirroredConfig } from "../cluster/topic-
 import { effective } from "../cluster/topic-settings.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, refusalOf, granted } from "../errors.ts";
-import { revokeAcls } from "./acls.ts";
+import { copyAcls } from "./acls.ts";
 import { askClients, copyClients, type CopiedClients } from "./clients.ts";
 import { lacks, sampleBefore, sourceHasLost } from "./divergence.ts";
 import { adviceFor, type Footholds } from "./groups.ts";
@@ -27,7 +27,7 @@ import {
 import { matcherOf } from "./source.ts";
 import { stallOf } from "./stalls.ts";
 import { aheadOf } from "./status.ts";
-import { mirrorTable, reportTable, type Ahead, type Problem } from "./tables.ts";
+import { mirroredAclTable, mirrorTable, reportTable, type Ahead, type Problem } from "./tables.ts";
 
 const everyMs = { round: 1_000, roundOfSwitch: 100, clients: 5_000, report: 60_000 } as const;
 const near = { offsets: 1_000, rounds: 10 } as const;
@@ -62,7 +62,7 @@ export class Supervisor {
   #copies: ReadonlyMap<string, Copy> = new Map();
   #completeAt = 0;
   #clientsDue = -Infinity;
-  #revokingDue = -Infinity;
+  #aclsDue = -Infinity;
   /** When they were last copied; null: not since this node leads. */
   #clients: CopiedClients | null = null;
   readonly #footholds: Footholds = new Map();
@@ -121,7 +121,7 @@ export class Supervisor {
     const isLast = due.some(({ isReleased }) => isReleased);
     if (isLast && !isNoted(this.#ahead(), aheadOf(link, mirror.name))) await this.#report();
     await mapBounded(due, (copy) => this.#attempt(copy.topic.name, () => this.#switch(copy)));
-    await this.#attempt(null, () => this.#revokeAcls());
+    if (copies.size === 0) await this.#attempt(null, () => this.#copyAclsAlone());
     if (mirror.back === null) return;
     const from = unsealed(link, mirror.back);
     await remote.ask("link", {
@@ -132,14 +132,14 @@ export class Supervisor {
     await changeRows(link, [mirrorTable.replace(mirror.name, mirror, { ...mirror, back: null })]);
   }
 
-  async #revokeAcls(): Promise<void> {
-    const link = this.#link;
-    if (!link.mirror.acls || link.world.monotonic() < this.#revokingDue) return;
-    const strays = topicsOf(link, link.mirror.name).filter(
-      (topic) => isMirrored(topic) && !this.#copies.has(topic.name),
-    );
-    if (strays.length > 0) await revokeAcls(link, strays);
-    this.#revokingDue = link.world.monotonic() + everyMs.clients;
+  async #copyAclsAlone(): Promise<void> {
+    const { mirror, remote, security, world } = this.#link;
+    if (!mirror.acls || security.rows(mirroredAclTable).size === 0) return;
+    if (world.monotonic() < this.#aclsDue) return;
+    // ACLs come with the last page of groups.
+    const { acls } = await remote.ask("clients", { topics: "", from: "\uffff", takesPart: true });
+    if (acls !== null) await copyAcls(this.#link, acls, { topics: [], groupIds: [] });
+    this.#aclsDue = world.monotonic() + everyMs.clients;
   }
 
   /** When it is due, and before each step of a switch. */

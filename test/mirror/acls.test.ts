@@ -1,10 +1,11 @@
 import { expect, spyOn, test } from "bun:test";
 import { resourceTypes } from "../../src/authorize.ts";
+import { granted } from "../../src/errors.ts";
 import { narrowed } from "../../src/mirror/acls.ts";
 import * as acls from "../../src/security/acls.ts";
 import { theNode } from "../../src/security/principals.ts";
 import { aclOf } from "../security/secure-node.ts";
-import { mirrored } from "./two-sites.ts";
+import { commit, mirrored, switchTo } from "./two-sites.ts";
 
 test.each(["literal", "prefixed"] as const)(
   "a %s ACL finds its names without trying all",
@@ -43,3 +44,27 @@ test("a source plants no ACL but of topics and groups", () => {
   const found = narrowed(all, { topic: new Set(["kafka-cluster"]) });
   expect([...found.values()]).toMatchObject([{ resourceType: "topic" }]);
 });
+
+test.each([
+  ["deleted at the source", 0],
+  ["deleted in both", 0],
+  ["taken over", 2],
+] as const)(
+  "of revoked rights to a group and to the last topic, %s, %d stay",
+  async (how, count) => {
+    const { world, a, b } = await mirrored();
+    const rights = [aclOf("x", "read", "topic", "t"), aclOf("x", "read", "group", "g")];
+    await world.until(acls.addAcls(a.security, theNode, rights));
+    await commit(a, 1);
+    await world.run(7_000);
+    if (how === "taken over") await switchTo(b);
+    else await world.until(a.broker.topics.delete("t"));
+    if (how === "deleted in both") granted(await world.until(b.broker.topics.delete("t")));
+    await world.run(7_000);
+    expect(acls.findAcls(b.security, {})).toHaveLength(2);
+    await world.until(acls.removeAcls(a.security, theNode, rights));
+    await world.run(7_000);
+    expect(acls.findAcls(b.security, {})).toHaveLength(count);
+  },
+  60_000,
+);
