@@ -1,3 +1,4 @@
+import { BinaryWriter } from "@bufbuild/protobuf/wire";
 import avsc from "avsc";
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import * as fc from "fast-check";
@@ -379,3 +380,71 @@ test("an optional Avro value is one part", () => {
   const json = `[${"1,".repeat(500_000)}null]`;
   expect(codec.decode(codec.encode(json))).toHaveLength(json.length);
 });
+
+test("Avro writes as many parts as it reads, and a branch that was only tried has none", () => {
+  const codec = avro(
+    ["int", "null"].map((last) =>
+      avroRecord(`Of_${last}`, { all: { type: "array", items: "int" }, last }),
+    ),
+  );
+  const write = (parts: number) => codec.encode(`{"all":[${"0,".repeat(parts - 4)}0],"last":null}`);
+  codec.decode(write(1_000_000));
+  expect(() => write(1_000_001).length).toThrow("1000000 parts");
+});
+
+describe("ProtoJSON", () => {
+  const imports = ["any", "duration", "struct", "timestamp", "wrappers"].map(
+    (name) => `import "google/protobuf/${name}.proto";`,
+  );
+  const codec = proto(`${imports.join("")}
+    message M {
+      optional string s = 1; optional bytes b = 2; optional int64 i = 3; optional N n = 4; extensions 100;
+      optional google.protobuf.Any a = 5; optional google.protobuf.Value v = 6; optional google.protobuf.Timestamp t = 7;
+      optional google.protobuf.StringValue ws = 8; optional google.protobuf.Int64Value wi = 9;
+    }
+    message N { map<string, google.protobuf.Duration> d = 1; repeated int64 i = 2; extensions 100; }
+    extend M { optional google.protobuf.Value own = 100; } extend N { optional string other = 100; }`);
+
+  test.each([
+    ['{"s":1e18}', "/s"],
+    ['{"b":12345678901234567891}', "/b"],
+    ['{"ws":12345678901234567891}', "/ws"],
+    ['{"i":" "}', "/i"],
+    ['{"n":{"d":{"k":"1s500ms"}}}', "/n/d/k"],
+    ['{"a":{"@type":"x/google.protobuf.Duration","value":"1sx"}}', "/a/value"],
+    [String.raw`{"t":"2023-02-3\u0030T00:00:00Z"}`, "/t"],
+    ['{"v":[1e999]}', "/v/0"],
+    ['{"[other]":"x"}', "/[other]"],
+    ['{"[own]":1,"s":1}', "/s"],
+  ])("%s is refused at %s", (json, path) => {
+    expect(() => codec.encode(json)).toThrow(expect.objectContaining({ path }));
+  });
+
+  test.each([
+    '{"[own]":1700000000123456800}',
+    '{"n":{"d":{"k":"-0.500s"},"i":[9007199254740993]},"wi":9007199254740993}',
+    '{"a":{"value":9007199254740993,"@type":"type.googleapis.com/google.protobuf.Int64Value"}}',
+    `{"v":${"[".repeat(98)}${"]".repeat(98)}}`,
+  ])("%s comes back", (json) => {
+    expect(codec.decode(codec.encode(json))).toBe(json.replaceAll("9007199254740993", '"$&"'));
+  });
+
+  test("messages in extensions are weighed too", () => {
+    const groups = proto(
+      "message M { extensions 1; } extend M { optional group G = 1 { optional M m = 1; } }",
+    );
+    let bytes = new Uint8Array();
+    for (let i = 0; i < 101; i++)
+      bytes = new BinaryWriter().uint32(11).uint32(10).bytes(bytes).uint32(12).finish();
+    expect(() => groups.decode(bytes)).toThrow("nested deeper");
+  });
+});
+
+test.each(["^[^\\p{Cntrl}]*$", "\\pL", "\\Aa\\z"])(
+  "Java's pattern %s is not taken for plain letters",
+  (pattern) => {
+    const codec = jsonCodec({ type: "JSON", text: JSON.stringify({ pattern }), references: [] });
+    codec.encode("null");
+    expect(() => codec.encode('"\\u0000"')).toThrow("cannot be checked");
+  },
+);

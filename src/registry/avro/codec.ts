@@ -1,9 +1,9 @@
 // Avro data as Confluent's serializers write it.
 
 import { Buffer } from "node:buffer";
-import { parseValue, type Codec } from "../codec.ts";
+import { Mismatch, parseValue, type Codec } from "../codec.ts";
 import type { JsonForm, SchemaSource } from "../format.ts";
-import { decodeAvro } from "./decode.ts";
+import { decodeAvro, partsMax } from "./decode.ts";
 import { AvroEncoder } from "./encode.ts";
 import { parseAvro } from "./parse.ts";
 import { decimalOf, membersOf, partsOf, type AvroType } from "./schema.ts";
@@ -28,7 +28,11 @@ function isLossy(root: AvroType): boolean {
 }
 
 function codecOf(root: AvroType, form: JsonForm): Codec {
-  const encode = (json: string): Uint8Array => encoder.encode(root, parseValue(json), form);
+  const encode = (json: string): Uint8Array => {
+    const bytes = encoder.encode(root, parseValue(json), form);
+    if (encoder.parts > partsMax) throw new Mismatch(`has more than ${partsMax} parts`);
+    return bytes;
+  };
   if (root.kind !== "bytes")
     return { encode, decode: (payload) => decodeAvro(root, payload, form) };
   // Where the whole value is bytes, they write no length.

@@ -16,7 +16,7 @@ import {
 } from "./schema.ts";
 
 /** Each takes some 50 bytes of memory until the text is whole. */
-const partsMax = 1_000_000;
+export const partsMax = 1_000_000;
 
 /** Throws Mismatch. */
 export function decodeAvro(type: AvroType, bytes: Uint8Array, form: JsonForm): string {

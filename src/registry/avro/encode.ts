@@ -27,6 +27,8 @@ const notFinite = new Set<unknown>(["NaN", "Infinity", "-Infinity"]);
 type Misfit = Pick<Mismatch, "message" | "path">;
 
 export class AvroEncoder {
+  /** Of the last value, as decode.ts counts them. */
+  parts = 0;
   #bytes = Buffer.alloc(1_024);
   #at = 0;
   /** In a default, a decimal is written as its bytes. */
@@ -40,7 +42,7 @@ export class AvroEncoder {
   encode(type: AvroType, value: unknown, form: JsonForm = "plain"): Uint8Array {
     this.#form = form;
     this.#misfits = undefined;
-    this.#at = 0;
+    this.#at = this.parts = 0;
     this.#write(type, value, 0);
     return this.#bytes.subarray(0, this.#at);
   }
@@ -55,6 +57,7 @@ export class AvroEncoder {
   #write(type: AvroType, value: unknown, depth: number): void {
     if (depth > valueDepthMax) throw new Mismatch(`is nested deeper than ${valueDepthMax}`);
     if (!hasShape(type, value)) throw wrong(type, value);
+    if (type.kind !== "union") this.parts += 1;
     switch (type.kind) {
       case "null":
         return;
@@ -143,10 +146,10 @@ export class AvroEncoder {
       this.#int(index);
       return this.#write(union.branches[index], value, depth);
     }
-    const start = this.#at;
+    const start = [this.#at, this.parts];
     let furthest: Misfit | undefined;
     for (const { branch, wrapper } of this.#readings(union, value)) {
-      this.#at = start;
+      [this.#at, this.parts] = start;
       this.#int(union.branches.indexOf(branch));
       const inner: unknown = wrapper === null ? value : Reflect.get(value as object, wrapper);
       let misfit = this.#attempt(branch, inner, depth);

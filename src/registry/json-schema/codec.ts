@@ -179,8 +179,11 @@ function withErrorsBounded(code: string): string {
 function matcherOf(pattern: string, flags: string): Pick<RegExp, "test"> & { toString(): string } {
   const regExp = regExpOf(pattern, flags);
   const orEnd = new RegExp(`${regExp.source}|$(?![^])`, regExp.flags);
+  // Without the flag u, these escapes of Java's would stand for their letters.
+  const isMisread = !regExp.unicode && /\\[pPAZzGQhHRVX]/.test(pattern.replaceAll("\\\\", ""));
   return {
     test(text) {
+      if (isMisread) throw new Mismatch(`cannot be checked by Java's pattern ${shown(pattern)}`);
       if (regExp.test(text)) return true;
       if (text.search(orEnd) === text.length) return false;
       throw new Mismatch(`has a text that takes too many steps to check by ${shown(pattern)}`);

@@ -8,8 +8,10 @@ import { Buffer } from "node:buffer";
 import {
   fromBinary,
   fromJson,
+  ScalarType,
   toBinary,
   toJson,
+  type DescExtension,
   type DescField,
   type DescFile,
   type DescMessage,
@@ -19,7 +21,7 @@ import {
 } from "@bufbuild/protobuf";
 import { nestedTypes } from "@bufbuild/protobuf/reflect";
 import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
-import { AnySchema } from "@bufbuild/protobuf/wkt";
+import { AnySchema, hasCustomJsonRepresentation, isWrapperDesc } from "@bufbuild/protobuf/wkt";
 import { scaled } from "../../bytes/decimal.ts";
 import { parseIsoTime } from "../../iso-time.ts";
 import {
@@ -30,13 +32,14 @@ import {
   within,
   type Codec,
 } from "../codec.ts";
-import { isJsonObject, shown } from "../exact-json.ts";
+import { isJsonObject, isRawNumber, shown } from "../exact-json.ts";
 import type { SchemaSource } from "../format.ts";
 import { protobuf } from "./format.ts";
 
 /** Many digits, or an exponent. */
 const mayRound = /[\d.]{16}|\de\+?\d+\s*[,\]}]/i;
 const longInteger = /^-?\d{16,}$/;
+const fieldsByName = new WeakMap<DescMessage, Map<string, DescField>>();
 
 export function protobufCodec(source: SchemaSource): Codec {
   const { file, registry: types } = protobuf.parse(source);
@@ -47,12 +50,9 @@ export function protobufCodec(source: SchemaSource): Codec {
     (most, type) => Math.max(most, type.kind === "message" ? type.fields.length : 0),
     0,
   );
-  const hasValues = types.getMessage("google.protobuf.Value") !== undefined;
   return {
-    encode: function encode(text): Uint8Array {
-      const probe = withFalseDaysSpoiled(text);
-      if (probe !== text) encode(probe);
-      const json = parseValue(text, forInt64, mayRound);
+    encode(text) {
+      const json = parseValue(text, undefined, mayRound);
       if (!isJsonObject(json)) throw new Mismatch(`must be an object, got ${shown(json)}`);
       // The library sets every field of every message.
       if (text.split("{").length * widest > valueBytesMax)
@@ -62,20 +62,21 @@ export function protobufCodec(source: SchemaSource): Codec {
       if (message === undefined)
         throw new Mismatch(`must name a message of the schema, got ${shown(name)}`, "/@type");
       try {
-        if (hasValues && mayRound.test(text))
-          restoreNumbers({ json: fields, rounded: parseValue(text, forValue) }, message, types);
+        prepare(fields, message, types);
         return Buffer.concat([
           prefixes.get(message)!,
           toBinary(message, fromJson(message, fields, { registry: types })),
         ]);
       } catch (thrown) {
-        throw locate(message, fields, types) ?? invalid(thrown);
+        throw thrown instanceof Mismatch
+          ? thrown
+          : (locate(message, fields, types) ?? invalid(thrown));
       }
     },
     decode(payload) {
       const { message, bytes } = unframe(payload, file);
       weigh(message, bytes, { types, chars: 0, depth: 0 });
-      const json = toJson(message, fromBinary(message, bytes), {
+      const json = toJson(message, fromBinary(message, bytes, { recursionLimit: valueDepthMax }), {
         registry: types,
         useProtoFieldName: true,
         alwaysEmitImplicit: true,
@@ -96,59 +97,88 @@ function separateNames({ fields }: DescMessage): void {
     if (names.has(field.jsonName)) Object.assign(field, { jsonName: field.name });
 }
 
-/** The library takes February 30 for March 2. Without its T, such a text is refused just where it stands for a Timestamp. */
-function withFalseDaysSpoiled(json: string): string {
-  return json.replace(/"(\d{4}-(?:02-(?:29|30)|(?:0[2469]|11)-31))T/g, (found, day: string) =>
-    parseIsoTime(day) === null ? `"${day}_` : found,
-  );
-}
+type Field = DescField | DescExtension;
+/** A field stands for its list or map; undefined: left to the library. */
+type JsonType = DescMessage | Field | ScalarType | undefined;
 
-/** As a string, an int64 keeps its digits. */
-function forInt64(text: string): string | number {
-  if (longInteger.test(text)) return text;
-  const size = Math.abs(Number(text));
-  return size < 2 ** 53 || size > 2 ** 64 ? Number(text) : String(scaled(text, 0) ?? text);
-}
-
-/** A double, but for an integer that it would print with other digits. */
-const forValue = (text: string): string | number =>
-  longInteger.test(text) && String(Number(text)) !== text ? text : Number(text);
-
-/** In a Value, digits as a string would stay a string. They become a number again, in place, where `rounded` has one. */
-function restoreNumbers(
-  { json, rounded }: { json: unknown; rounded: unknown },
-  type: JsonType,
-  types: Registry,
-): void {
-  if (typeof json !== "object" || json === null) return;
-  const [members, doubles] = [json, rounded] as Record<string, unknown>[];
-  const isAny = type.kind === "message" && type.typeName === AnySchema.typeName;
-  const own = isAny ? types.getMessage(String(members["@type"]).split("/").pop()!) : type;
-  for (const [name, value] of Object.entries(members)) {
-    const [inner, double] = [own && memberType(own, name), doubles[name]];
-    if (inner === undefined) continue;
-    if (typeof double !== "number") restoreNumbers({ json: value, rounded: double }, inner, types);
-    else if (isFree(inner)) members[name] = double;
+/** Gives each raw number the form that its type takes, in place, and refuses what the library would change or drop. */
+function prepare(json: unknown, type: JsonType, types: Registry): unknown {
+  if (typeof json === "string") checkText(json, type);
+  if (typeof json !== "object" || json === null) return json;
+  if (isRawNumber(json)) return numberFor(json.rawJSON, type);
+  if (typeof type !== "object") return json;
+  const members = json as Record<string, unknown>;
+  for (const name of Array.isArray(json) ? json.keys() : Object.keys(json)) {
+    try {
+      members[name] = prepare(members[name], memberType(type, { members, name }, types), types);
+    } catch (thrown) {
+      throw within(name, thrown);
+    }
   }
+  return json;
 }
 
-/** A message, or a field that is a list or a map of them. */
-type JsonType = DescMessage | DescField;
+/** The library takes February 30 for March 2, "1s500ms" for a second and " " for 0. */
+function checkText(text: string, type: JsonType): void {
+  const name = typeof type === "object" && type.kind === "message" && type.typeName;
+  if (name === "google.protobuf.Timestamp" && parseIsoTime(text.slice(0, 10)) === null)
+    throw new Mismatch(`must be a time of RFC 3339, got ${shown(text)}`);
+  if (name === "google.protobuf.Duration" && !/^-?\d+(\.\d{1,9})?s$/.test(text))
+    throw new Mismatch(`must be seconds like "1.5s", got ${shown(text)}`);
+  if (is64Bits(type) && text.trim() === "") throw new Mismatch("must be a number, got a blank");
+}
 
-/** undefined: it holds no message. */
-function memberType(type: JsonType, name: string): JsonType | undefined {
-  if (type.kind === "field") return type.message;
+/** As a string, an integer keeps its digits. In a Value it is one only if a double would be printed with others. */
+function numberFor(text: string, type: JsonType): string | number {
+  const double = Number(text);
+  if (isFree(type) && longInteger.test(text) && String(double) !== text) return text;
+  if (!Number.isFinite(double)) throw new Mismatch("is too large a number");
+  return is64Bits(type) && Math.abs(double) >= 2 ** 53 ? String(scaled(text, 0) ?? text) : double;
+}
+
+function memberType(
+  type: DescMessage | Field,
+  member: { members: Record<string, unknown>; name: string | number },
+  types: Registry,
+): JsonType {
+  if (type.kind !== "message") return type.scalar ?? unwrapped(type.message);
   if (isFree(type)) return type;
-  const field = fieldNamed(type, name);
-  return field?.message && (field.fieldKind === "message" ? field.message : field);
+  if (typeof member.name === "number") return undefined;
+  if (type.typeName === AnySchema.typeName) {
+    const packed = types.getMessage(String(member.members["@type"]).split("/").pop()!);
+    if (packed === undefined || member.name === "@type") return undefined;
+    return hasCustomJsonRepresentation(packed)
+      ? unwrapped(packed)
+      : memberType(packed, member, types);
+  }
+  const field = fieldNamed(type, member.name, types);
+  if (field === undefined) throw new Mismatch(`is not a field of ${type.typeName}`);
+  return field.fieldKind === "list" || field.fieldKind === "map"
+    ? field
+    : memberType(field, member, types);
 }
+
+const unwrapped = (type?: DescMessage): JsonType =>
+  type && isWrapperDesc(type) ? type.fields[0].scalar : type;
+
+const is64Bits = (type: JsonType) => typeof type === "number" && ScalarType[type].endsWith("64");
 
 /** Value, Struct and ListValue hold any JSON. */
 const isFree = (type: JsonType): boolean =>
-  type.kind === "message" && type.file.name === "google/protobuf/struct";
+  typeof type === "object" &&
+  type.kind === "message" &&
+  type.file.name === "google/protobuf/struct";
 
-const fieldNamed = ({ fields }: DescMessage, name: string): DescField | undefined =>
-  fields.find((one) => one.name === name || one.jsonName === name);
+function fieldNamed(type: DescMessage, name: string, types: Registry): Field | undefined {
+  const extension = name.startsWith("[") ? types.getExtension(name.slice(1, -1)) : undefined;
+  if (extension?.extendee.typeName === type.typeName) return extension;
+  if (!fieldsByName.has(type)) {
+    const byName = new Map<string, DescField>();
+    for (const field of type.fields) byName.set(field.name, field).set(field.jsonName, field);
+    fieldsByName.set(type, byName);
+  }
+  return fieldsByName.get(type)!.get(name);
+}
 
 function prefixOf(message: DescMessage): Uint8Array {
   const indexes = [];
@@ -225,7 +255,9 @@ function weigh(message: DescMessage, bytes: Uint8Array, weight: Weight): void {
     if (packed !== undefined) weigh(packed, value, weight);
   }
   for (const [number, inner] of nestedIn(bytes)) {
-    const field = message.fields.find((one) => one.number === number);
+    const field =
+      message.fields.find((one) => one.number === number) ??
+      weight.types.getExtensionFor(message, number);
     if (field?.message === undefined) continue;
     const values =
       field.fieldKind === "map"
@@ -252,9 +284,8 @@ function* nestedIn(bytes: Uint8Array): Generator<[number, Uint8Array]> {
 function locate(message: DescMessage, json: JsonValue, types: Registry): unknown {
   if (!isJsonObject(json) || message.typeName.startsWith("google.protobuf.")) return null;
   for (const [name, value] of Object.entries(json)) {
-    const field = fieldNamed(message, name);
-    if (field === undefined)
-      return within(name, new Mismatch(`is not a field of ${message.typeName}`));
+    const field = fieldNamed(message, name, types);
+    if (field === undefined) return null;
     for (const { step, item, alone } of itemsOf(field, value)) {
       try {
         fromJson(message, { [name]: alone }, { registry: types });
@@ -269,7 +300,7 @@ function locate(message: DescMessage, json: JsonValue, types: Registry): unknown
 
 /** `alone`: the field's value with only that item. */
 function itemsOf(
-  { fieldKind }: DescField,
+  { fieldKind }: Field,
   value: JsonValue,
 ): { step: string | number | null; item: JsonValue; alone: JsonValue }[] {
   if (fieldKind === "list" && Array.isArray(value))
