@@ -135,8 +135,13 @@ function takeOver(turn: Turn): void {
     } else if (state?.type === "consumer") {
       for (const [memberId, member] of state.members) {
         turn.remind("session", groupId, memberId, sessionMs(turn, groupId, member));
-        if (member.current.state === memberStates.unrevoked)
-          turn.remind("revoke", groupId, memberId, member.metadata.rebalanceTimeoutMs);
+        const { metadata, current } = member;
+        const isBehind = current.memberEpoch < state.target.assignmentEpoch;
+        if (
+          current.state === memberStates.unrevoked ||
+          (isBehind && metadata.classicMemberMetadata)
+        )
+          turn.remind("revoke", groupId, memberId, metadata.rebalanceTimeoutMs);
       }
       if (state.members.size > 0 && state.group.epoch > state.target.assignmentEpoch)
         turn.remind("assign", groupId, "", turn.settings.assignmentIntervalMs);

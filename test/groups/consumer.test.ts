@@ -345,7 +345,17 @@ describe("classic and new members", () => {
     expect([club.now("describeGroup").type, counts(classic)]).toEqual(["classic", [3, 3]]);
   });
 
-  test("go on without a classic one that never joins again", () => {
+  test.each<[string, (club: Club) => void]>([
+    ["nothing happens", () => undefined],
+    ["the coordinator moves", (club) => club.trial.moveLeader()],
+    [
+      "another comes and goes",
+      (club) => {
+        club.now("consumerHeartbeat", { ...joining, memberId: "guest" });
+        club.now("consumerHeartbeat", { memberId: "guest", memberEpoch: -1 });
+      },
+    ],
+  ])("go on without a classic one that never joins again, while %s", (what, happen) => {
     const club = new Club({ orders: 2 });
     const classic = new ClassicMember(club, "classic", ["orders"]);
     const first = new NewMember(club, "first", ["orders"]);
@@ -354,7 +364,9 @@ describe("classic and new members", () => {
     expect(counts([first, classic])).toEqual([1, 1]);
     const described = club.now("describeGroup");
     const generation = described.type === "consumer" ? described.epoch : 0;
-    for (let ms = 0; ms < 70_000; ms += 5_000) {
+    for (let ms = 0; ms < 75_000; ms += 5_000) {
+      // A new coordinator grants the whole timeout.
+      if (ms === 5_000 || what !== "the coordinator moves") happen(club);
       club.ask("heartbeat", { memberId: "classic", generation });
       settle(club, [first, second], 5_000);
     }

@@ -110,9 +110,9 @@ export function assignNow(turn: Turn, groupId: string): void {
   const group = consumerState(turn, groupId);
   if (group === null || group.target.assignmentEpoch >= group.group.epoch) return;
   turn.write(targetRecords(turn, groupId, group));
-  // Classic members hear of it with their heartbeats, and have to join again for it.
-  for (const [memberId, { metadata }] of group.members)
-    if (metadata.classicMemberMetadata !== null)
+  // Classic members hear of it with their heartbeats, and have to join again for it. Who was behind already keeps its deadline.
+  for (const [memberId, { metadata, current }] of group.members)
+    if (metadata.classicMemberMetadata && current.memberEpoch >= group.target.assignmentEpoch)
       turn.remind("revoke", groupId, memberId, metadata.rebalanceTimeoutMs);
 }
 
