@@ -9,6 +9,7 @@ import { awaitsSearch } from "./consumer/patterns.ts";
 import { memberStates } from "./consumer/reconciliation.ts";
 import { offsetOf, offsetsOf, type GroupOffsets } from "./group-offsets.ts";
 import {
+  configsState,
   configuredGroups,
   groupIds,
   groupIdsFrom,
@@ -196,7 +197,8 @@ export function deleteGroup(
   const pending = pendingRecordsOf(turn.states, groupId);
   const ofPending = pending.map((record) => ({ ...record, value: null }));
   turn.write([...ofOffsets, ...ofPending, ...groupTombstones(turn, groupId)]);
-  turn.memory.usage.groups -= 1;
+  // Its configs stay, and keep its place.
+  if (configsState(turn.states, groupId) === undefined) turn.memory.usage.groups -= 1;
   if (share === undefined) return { ok: true };
   turn.write([{ type: "shareGroup", key: { groupId }, value: null }]);
   return { ok: true, wasShareGroup: true };

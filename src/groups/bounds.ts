@@ -6,6 +6,7 @@ import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import type { ClassicGroup } from "./classic/classic-group.ts";
 import {
+  configsState,
   configuredGroups,
   groupIds,
   groupState,
@@ -77,12 +78,8 @@ function tooLong(code: "invalid_group_id" | "invalid_request", what: string): Re
 /** Why a group that nobody knows yet finds no place; null: it does, or it is known. Clients try again later. */
 export function noPlaceFor(turn: Turn, groupId: string): Refusal | null {
   const { memory, settings, states } = turn;
-  const isKnown =
-    memory.classic.has(groupId) ||
-    groupState(states, groupId) !== undefined ||
-    shareState(states, groupId) !== undefined ||
-    offsetsState(states, groupId) !== undefined;
-  if (isKnown) return null;
+  const kinds = [groupState, shareState, offsetsState, configsState];
+  if (memory.classic.has(groupId) || kinds.some((stateOf) => stateOf(states, groupId))) return null;
   if (fits(turn, "groups", settings.groupsMax - 1)) {
     const refusal = noRoomFor(turn, textBytes(groupId), "newGroup");
     if (refusal === null) memory.usage.groups += 1;

@@ -78,6 +78,18 @@ describe("a coordinator", () => {
     expect(configs.find((one) => one.name === name)?.value).toBe("8000");
   });
 
+  test("that is full of configured names lets them be used, and reset to make room", () => {
+    const club = new Club({ orders: 4 }, { groupsMax: 1 });
+    const name = "consumer.session.timeout.ms";
+    club.now("alterConfigs", { changes: [{ name, value: "8000" }] });
+    expect(club.commit({ 0: 1 }).answer?.ok).toBe(true);
+    club.now("deleteGroup");
+    expect(club.commit({ 0: 1 }, { groupId: "other" }).answer?.ok).toBe(false);
+    club.now("alterConfigs", { changes: [{ name, value: null }] });
+    club.trial.pass(1_000);
+    expect(club.commit({ 0: 1 }, { groupId: "other" }).answer?.ok).toBe(true);
+  });
+
   test("takes no more groups than it has room for, and new ones when others have gone", () => {
     const club = new Club({ orders: 4 }, { groupsMax: 3 });
     for (const groupId of ["a", "b", "c"]) club.commit({ 0: 1 }, { groupId });
