@@ -130,10 +130,11 @@ async function overviewOf(
     }
   }
   const timed = await Promise.all(partitions);
+  const byMember = Map.groupBy(timed, ({ memberId }) => memberId);
   const members = owned.map((member) => ({
     ...member,
     partitions: member.partitions.filter(({ topic }) => shows(topic)),
-    lag: lagOf(timed, member.memberId),
+    lag: lagOf(byMember.get(member.memberId) ?? []),
   }));
   return { group, members, partitions: timed, ...totalLag(timed) };
 }
@@ -176,10 +177,8 @@ export function totalLag(
   return { lag: lagOf(partitions), lagMs };
 }
 
-const lagOf = (partitions: readonly GroupPartition[], memberId?: string): number =>
-  partitions
-    .filter((one) => memberId === undefined || one.memberId === memberId)
-    .reduce((sum, { lag }) => sum + lag, 0);
+const lagOf = (partitions: readonly GroupPartition[]): number =>
+  partitions.reduce((sum, { lag }) => sum + lag, 0);
 
 function membersOf(group: DescribedGroup): readonly Member[] {
   if (group.type !== "classic")
