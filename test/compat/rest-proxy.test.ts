@@ -223,6 +223,12 @@ test("validate_only adds no partitions", async () => {
   expect((await ask(`GET ${v3}/topics/tried`)).body).toMatchObject({ partitions_count: 1 });
 });
 
+test("a write to a partition that no topic can have creates none", async () => {
+  const records = [{ value: "eA==", partition: -1 }];
+  for (const path of ["", "/partitions/first", "/partitions/-1"])
+    expect(await codeOf(ask(`POST /topics/unmade${path}`, { records }))).toBe(40401);
+});
+
 test("what cannot be done has Confluent's code", async () => {
   await broker.createTopic("codes");
   const own = await instance("codes", { name: "one" });

@@ -13,6 +13,7 @@ import type { RouteContext } from "../../../route-context.ts";
 import { admit, append, newRecord, writableTopic } from "../../kafka-rest/append.ts";
 import { listUpTo, rawJson, recordsBody, type RawJson } from "../../kafka-rest/json-body.ts";
 import type { Operation, RestCall } from "../../kafka-rest/operation.ts";
+import { topicNamed } from "../../kafka-rest/places.ts";
 import { bytesOfBase64, exactObjectOf } from "../record-fields.ts";
 import { fail, producerErrorCode } from "../errors.ts";
 import { encodeAll, resolveSchema, schemaTypes, type WantedSchema } from "../schemas.ts";
@@ -45,14 +46,13 @@ async function produce({ http, params }: RestCall) {
     }),
   );
   const schemas = recordParts.flatMap((part) => wantedSchema(request, { part, format }) ?? []);
-  const named = sent.map((one) => ({
-    partition: Number(params["partition"] ?? one.partition ?? -1),
-  }));
+  const given = sent.map((one) => params["partition"] ?? one.partition);
+  // No topic is created for a partition that none can have.
+  if (given.some((one = 0) => !/^\d{1,9}$/.test(String(one)))) await topicNamed(http, http.topic);
+  const named = given.map((one = -1) => ({ partition: Number(one) }));
   const view = await writableTopic(http, named);
-  for (const [at, record] of records.entries()) {
-    const partition = params["partition"] ?? sent[at].partition;
-    if (partition !== undefined) record.partition = partitionIn(view, partition);
-  }
+  for (const [at, partition] of given.entries())
+    if (partition !== undefined) records[at].partition = partitionIn(view, partition);
   const ids: Record<RecordPart, number | null> = { key: null, value: null };
   for (const wanted of schemas) ids[wanted.part] = await encode(http, view, { records, wanted });
   await admit(http, view, records);
