@@ -4,6 +4,7 @@
 // takes no new connection, lets answers under way finish within graceMs, then closes what is left. Left to others: what
 // is answered (server/door.ts), how long a body may take (server/body.ts).
 
+import { addressText, isWildcard } from "../src/address.ts";
 import { limits } from "../src/limits.ts";
 import { doorConnectionsMax } from "../src/sockets/connections-max.ts";
 import { lessWhenShort } from "../src/sockets/crowd.ts";
@@ -86,6 +87,5 @@ export async function serve({
 
 /** The address as a URL's host: IPv6 in brackets, "any" as loopback. */
 export function urlOf(host: string, port: number, scheme = "http"): string {
-  const name = host === "0.0.0.0" || host === "::" ? "127.0.0.1" : host;
-  return `${scheme}://${name.includes(":") ? `[${name}]` : name}:${port}`;
+  return `${scheme}://${addressText({ host: isWildcard(host) ? "127.0.0.1" : host, port })}`;
 }
