@@ -46,7 +46,9 @@ async function produce({ http, params }: RestCall) {
     }),
   );
   const schemas = recordParts.flatMap((part) => wantedSchema(request, { part, format }) ?? []);
-  const given = sent.map((one) => params["partition"] ?? one.partition);
+  const given = sent.map<string | number | undefined>(
+    (one) => params["partition"] ?? one.partition,
+  );
   // No topic is created for a partition that none can have.
   if (given.some((one = 0) => !/^\d{1,9}$/.test(String(one)))) await topicNamed(http, http.topic);
   const named = given.map((one = -1) => ({ partition: Number(one) }));
