@@ -144,7 +144,7 @@ function selected(asked: Asked, { topics: patterns, storedIn }: Selection) {
 
 async function cutOf({ broker }: Asked, topic: TopicState): Promise<CutTopic> {
   const { name, topicId, configs } = topic;
-  const { topics } = broker.forMirrors;
+  const { topics } = broker.internals;
   const told = await broker.records.currentBounds(name, [], "linearizable");
   const settings = topics.byId(topicId)?.settings;
   if (settings === undefined) throw again(`${name} was deleted`);
@@ -179,7 +179,7 @@ async function whileNothingCommits<T>(
   const token = uuidV4(world);
   const tell = async (how: { readonly releases: boolean }) => {
     const request = { kind: "holdCommits", transactionalId: "", token, ...how };
-    const topic = broker.forMirrors.topics.byName(transactionsTopic);
+    const topic = broker.internals.topics.byName(transactionsTopic);
     return await askEveryCoordinator<Held>(topic, request, "anywhere");
   };
   // Releases nothing, and wakes the coordinators.

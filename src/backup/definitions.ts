@@ -28,7 +28,7 @@ type Webhook = Readonly<Record<"topic" | "scheme" | "principal", string> & { tol
 /** In an order in which they can be made. Cost: the logs of jobs and subscriptions are read. */
 export async function savedDefinitions(asked: Asked): Promise<SavedDefinition[]> {
   const { world, broker, security } = asked;
-  const { slabs, topics } = broker.forJobs;
+  const { slabs, topics } = broker.internals;
   const parts = { world, slabs, topics, broker };
   const jobs = await new FoldedLog(parts, jobsTopic, () => new JobTable()).current();
   const specs = [...jobs.state.specs.values()].sort((a, b) => a.firstRevision - b.firstRevision);

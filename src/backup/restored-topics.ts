@@ -43,7 +43,7 @@ export async function begin(
   }
   const { wish, notes } = fitted(asked, wanted);
   if (isDryRun) return { state: "new", ends: [], notes };
-  const made = await broker.forMirrors.admin.createCopy(
+  const made = await broker.internals.admin.createCopy(
     { ...wish, configs: { ...wish.configs, ...keepingAll } },
     {
       owner: ownerWhileRestoring(asked, wanted),
@@ -75,7 +75,7 @@ export async function open(asked: Asked, question: Question<"open">): Promise<An
   }
   const { changes, notes } = finalConfigs(asked, question);
   const ownerRevision = topic.owner!.revision;
-  granted(await broker.forMirrors.admin.alterConfigs(name, changes, { ownerRevision }));
+  granted(await broker.internals.admin.alterConfigs(name, changes, { ownerRevision }));
   await takeOver(asked, topic);
   security.audit.changed(caller, "restore.open", { topic: name, origin });
   return { notes };
@@ -159,7 +159,7 @@ async function setBounds(asked: Asked, topic: TopicState, bounds: Question<"open
 /** Its own configs, and those of its old cluster's defaults that are others here. */
 function configsOf({ broker }: Asked, wanted: RestoredTopic): Record<string, string> {
   const defaults = Object.fromEntries(wanted.defaults);
-  const differing = broker.forMirrors.topics
+  const differing = broker.internals.topics
     .describeConfigs({})
     .map(({ name, value }) => ({ name, here: value, there: effective(name, {}, defaults) }))
     .filter(({ name, here, there }) => here !== there && isMirroredConfig(name))
@@ -173,7 +173,7 @@ function configsOf({ broker }: Asked, wanted: RestoredTopic): Record<string, str
 function fitted(asked: Asked, wanted: RestoredTopic) {
   const { name, partitions, factor } = wanted;
   const copy = { owner: ownerWhileRestoring(asked, wanted) };
-  const tryOut = (one: NewTopic) => asked.broker.forMirrors.admin.preview(one, copy);
+  const tryOut = (one: NewTopic) => asked.broker.internals.admin.preview(one, copy);
   const kinds = Map.groupBy(Object.entries(configsOf(asked, wanted)), ([config]) =>
     isMirroredConfig(config) ? "" : /^(remote|local)\./.test(config) ? "tier" : config,
   );

@@ -139,25 +139,25 @@ export class LocalBroker implements Broker {
     return this.#parts.controller;
   }
 
-  /** What a mirror needs beside the verbs. */
-  get forMirrors(): Pick<BrokerParts, "topics" | "admin" | "slabs" | "large" | "nodeId"> {
-    return this.#parts;
-  }
-
   /** From now on a group is deleted only when `checkUnused` does not reject with a Fault. */
   guardGroups(checkUnused: LazyShares["checkUnused"]): void {
     this.#shares.checkUnused = checkUnused;
   }
 
-  /** What jobs need beside the verbs. */
-  get forJobs(): Pick<BrokerParts, "topics" | "admin" | "slabs" | "calls" | "nodeId"> {
-    return this.#parts;
-  }
-
-  /** What monitoring looks at beside the verbs. */
-  get forMonitoring(): Pick<
+  /** What mirrors, jobs, monitoring and the node's other services need beside the verbs. */
+  get internals(): Pick<
     BrokerParts,
-    "topics" | "logs" | "controller" | "journal" | "producing" | "fetching" | "calls" | "nodeId"
+    | "topics"
+    | "admin"
+    | "slabs"
+    | "large"
+    | "calls"
+    | "nodeId"
+    | "logs"
+    | "controller"
+    | "journal"
+    | "producing"
+    | "fetching"
   > {
     return this.#parts;
   }

@@ -18,7 +18,7 @@ export class Catalog extends FoldedLog<CatalogTable> {
   #lastChange: Promise<unknown> = Promise.resolve();
 
   constructor(world: World, broker: LocalBroker) {
-    const { slabs, topics } = broker.forJobs;
+    const { slabs, topics } = broker.internals;
     super({ world, slabs, topics, broker }, durableStreamsTopic, () => new CatalogTable());
     this.#world = world;
     this.#broker = broker;
@@ -38,7 +38,9 @@ export class Catalog extends FoldedLog<CatalogTable> {
 
   /** Whether it is this node's turn to let things expire, and to wake subscriptions. */
   get isLedHere(): boolean {
-    return this.#broker.cluster.leaderIdOf(durableStreamsTopic, 0) === this.#broker.forJobs.nodeId;
+    return (
+      this.#broker.cluster.leaderIdOf(durableStreamsTopic, 0) === this.#broker.internals.nodeId
+    );
   }
 
   async #change(decide: (table: CatalogTable) => readonly TextRecord[]): Promise<boolean> {
@@ -46,7 +48,8 @@ export class Catalog extends FoldedLog<CatalogTable> {
       const { topicId, offset, state } = await this.current();
       const records = this.encode(decide(state));
       if (records.length === 0) return false;
-      if (topicId === null) granted(await this.#broker.forJobs.admin.internal(durableStreamsTopic));
+      if (topicId === null)
+        granted(await this.#broker.internals.admin.internal(durableStreamsTopic));
       else if (await this.append({ topicId, offset }, records)) return true;
       else await sleep(this.#world, this.#world.random() * 5 * tries);
     }

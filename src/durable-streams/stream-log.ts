@@ -170,7 +170,7 @@ export class StreamLog {
 
   /** The outcomes of the first of them, as many as one batch holds. */
   async #writeSome(appends: readonly Append[]): Promise<Outcome[]> {
-    const parts = { slabs: this.#broker.forJobs.slabs, broker: this.#broker };
+    const parts = { slabs: this.#broker.internals.slabs, broker: this.#broker };
     const deadline = this.#world.monotonic() + appendMs;
     // The head that is known is tried first. It is the newest if the write succeeds; a refusal alone proves nothing.
     for (let tries = 0; this.#world.monotonic() < deadline; tries += 1) {

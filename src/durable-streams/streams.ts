@@ -174,13 +174,13 @@ export class Streams {
 
   /** Going to the leader only keeps nodes from overtaking each other. null: this node must try by itself. */
   async #forward({ path, topicId }: Place, { values, ...marks }: Append): Promise<Outcome | null> {
-    const { cluster, forJobs } = this.#parts.broker;
+    const { cluster, internals } = this.#parts.broker;
     const to = cluster.leaderIdOf(topicOf(path), 0);
-    if (to === null || to === forJobs.nodeId || !cluster.reaches(to)) return null;
+    if (to === null || to === internals.nodeId || !cluster.reaches(to)) return null;
     const head: Forwarded = { path, topicId, ...marks, lengths: values.map((one) => one.length) };
     const call = { to, verb: appendVerb, head, body: [joinBytes(values)], flow: topicId };
     try {
-      return (await forJobs.calls.call({ ...call, timeoutMs: 2 * appendMs })).head as Outcome;
+      return (await internals.calls.call({ ...call, timeoutMs: 2 * appendMs })).head as Outcome;
     } catch (fault) {
       if (fault instanceof Fault && fault.sideEffects === "none" && fault.code !== "overloaded")
         return null;

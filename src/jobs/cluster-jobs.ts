@@ -67,7 +67,7 @@ export class ClusterJobs implements Jobs {
   constructor(parts: JobsParts) {
     const { world, broker } = parts;
     this.#parts = parts;
-    this.#nodeId = broker.forJobs.nodeId;
+    this.#nodeId = broker.internals.nodeId;
     this.#talks = new Talks(world);
     this.#launcher = new Launcher(parts);
     this.#local = new LocalTasks({
@@ -213,12 +213,12 @@ export class ClusterJobs implements Jobs {
 
   async #call<Answer>(to: number, request: Request, timeoutMs: number, signal = never) {
     if (to === this.#nodeId) return (await this.#serve(request)) as Answer;
-    const { cluster, forJobs } = this.#parts.broker;
+    const { cluster, internals } = this.#parts.broker;
     if (!cluster.reaches(to))
       throw new Fault("task_unavailable", `The task is on node ${to}, which does not answer`);
     const body = [encodeUtf8(JSON.stringify(request))];
     const call = { to, verb: jobVerb, head: {}, body, timeoutMs };
-    const answer = await forJobs.calls.call(signal === never ? call : { ...call, signal });
+    const answer = await internals.calls.call(signal === never ? call : { ...call, signal });
     return parseAnyNames(decodeUtf8(answer.body) ?? "") as Answer;
   }
 

@@ -43,7 +43,7 @@ export class JobsLog {
     this.#world = world;
     this.#broker = broker;
     this.#changed = changed;
-    const { slabs, topics } = broker.forJobs;
+    const { slabs, topics } = broker.internals;
     this.#log = new FoldedLog({ world, slabs, topics, broker }, jobsTopic, () => new JobTable());
   }
 
@@ -111,7 +111,7 @@ export class JobsLog {
   }
 
   get #leads(): boolean {
-    return this.#broker.cluster.leaderIdOf(jobsTopic, 0) === this.#broker.forJobs.nodeId;
+    return this.#broker.cluster.leaderIdOf(jobsTopic, 0) === this.#broker.internals.nodeId;
   }
 
   async #fold() {
@@ -126,7 +126,7 @@ export class JobsLog {
   async #store(jobs: readonly NewJob[], decide: Decide): Promise<void> {
     jobs.forEach(checkJob);
     if (jobs.length > 0 && this.#broker.topics.named(jobsTopic) === null)
-      granted(await this.#broker.forJobs.admin.internal(jobsTopic));
+      granted(await this.#broker.internals.admin.internal(jobsTopic));
     await this.#change(decide);
     // Else the leader does it within a second.
     if (this.#leads) await this.#place().catch(() => undefined);

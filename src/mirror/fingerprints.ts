@@ -102,7 +102,7 @@ export async function lastIn(
   let last = from < end - 1 ? await lastIn(parts, batch, { from: end - 1, end }) : null;
   if (last !== null) return last;
   while (from < end) {
-    const [part] = granted(await parts.broker.forMirrors.large.plain([batch], from));
+    const [part] = granted(await parts.broker.internals.large.plain([batch], from));
     const open = (fromOffset: number) =>
       granted(openRecords(part, 0, { decodedBytesMax: limits.decodedBytesMax, fromOffset }));
     let offset = -1;

@@ -68,7 +68,7 @@ export async function awaitOffsetMarkers({ broker, world }: MirrorParts): Promis
 
 /** What each coordinator has, or why it does not tell. None that is offline is waited for. */
 export function listByCoordinator({ broker }: MirrorParts): Promise<AnswerOf<"listGroups">[]> {
-  const topic = broker.forMirrors.topics.byName(offsetsTopic);
+  const topic = broker.internals.topics.byName(offsetsTopic);
   const request: RequestOf<"listGroups"> = { kind: "listGroups", groupId: "", confirms: true };
   const told = Array.from({ length: topic?.partitions ?? 0 }, async (_, partition) => {
     const log = topic!.log(partition)!;
@@ -82,7 +82,7 @@ export function listByCoordinator({ broker }: MirrorParts): Promise<AnswerOf<"li
 
 /** Why the group's coordinator is not worth ten seconds of waiting; null: it may answer. */
 export function refuseOffline({ broker }: MirrorParts, groupId: string): Refusal | null {
-  const topic = broker.forMirrors.topics.byName(offsetsTopic);
+  const topic = broker.internals.topics.byName(offsetsTopic);
   return topic?.log(partitionOfKey(topic, groupId))?.finder.offline() ?? null;
 }
 

@@ -89,7 +89,7 @@ export async function createCopy(
   const replicationFactor = (replaced && chosenFactor(replaced)) ?? undefined;
   const wish = { name, partitions, configs, replicationFactor };
   granted(
-    await link.broker.forMirrors.admin.createCopy(wish, {
+    await link.broker.internals.admin.createCopy(wish, {
       owner,
       ...(replaced && { replaces: replaced.topicId }),
     }),
@@ -159,7 +159,7 @@ async function tailTopic({ broker }: Link, topic: TopicState): Promise<TopicStat
   const configs = { ...keepingAll, ...(only && { "placement.only": only }) };
   const owner = { ...topic.owner!, originId, mirror: "", history: [], wanted: null, revision: 1 };
   return granted(
-    await broker.forMirrors.admin.createCopy(
+    await broker.internals.admin.createCopy(
       { name, partitions: topic.assignments.length, configs },
       { owner },
     ),

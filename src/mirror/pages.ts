@@ -121,7 +121,7 @@ export async function appendPage(
   const batches: Uint8Array[] = [];
   for await (const some of inTurns(parts, withHoles(page, offset))) {
     for (const bytes of some)
-      granted(await parts.broker.forMirrors.large.check({ bytes }, copyRules));
+      granted(await parts.broker.internals.large.check({ bytes }, copyRules));
     batches.push(...some);
   }
   const appends: Promise<AppendOutcome>[] = [];
@@ -137,7 +137,7 @@ async function appendBatch(
   { log, epoch }: CopyTarget,
   bytes: Uint8Array,
 ): Promise<AppendOutcome> {
-  const batch = broker.forMirrors.slabs.allocate(bytes.length);
+  const batch = broker.internals.slabs.allocate(bytes.length);
   batch.bytes.set(bytes);
   const conditions = { expectedOffset: baseOffsetAt(bytes, 0), copiedIn: epoch };
   const outcome = await new Promise<AppendOutcome>((answer) =>

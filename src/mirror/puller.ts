@@ -74,9 +74,9 @@ export class Puller {
   }
 
   #pullOf(topic: TopicState, partition: number): Pull | null {
-    const { forMirrors, controller } = this.#link.broker;
+    const { internals, controller } = this.#link.broker;
     const replicas = replicasOf(topic, partition);
-    if (!replicas.some(({ nodeId }) => nodeId === forMirrors.nodeId)) return null;
+    if (!replicas.some(({ nodeId }) => nodeId === internals.nodeId)) return null;
     const log = logOf(this.#link, topic, partition);
     if (this.#resting.has(log.logId)) return null;
     if (!log.isLedHere) {

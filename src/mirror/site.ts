@@ -107,7 +107,7 @@ export async function changeRows(
 
 export function logOf({ broker }: MirrorParts, topic: TopicState, partition: number): PartitionLog {
   return granted(
-    broker.forMirrors.topics.byId(topic.topicId)?.log(partition) ?? unknownTopic(topic.name),
+    broker.internals.topics.byId(topic.topicId)?.log(partition) ?? unknownTopic(topic.name),
   );
 }
 

@@ -89,7 +89,7 @@ export async function describe(
 }
 
 function mirroredConfigsOf({ broker }: Asked, topic: TopicState) {
-  return broker.forMirrors.topics
+  return broker.internals.topics
     .describeConfigs(topic.configs)
     .filter((config) => config.source !== "default" && isMirroredConfig(config.name))
     .map((config) => [config.name, config.value] as const);

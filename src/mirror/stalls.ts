@@ -46,7 +46,7 @@ export class Stalls {
     const stalls = [...this.#failures.values()]
       .flatMap(({ stall, isRepeated }) => (isRepeated ? stall : []))
       .slice(0, stallsMax);
-    const key = `${mirror.name}/${broker.forMirrors.nodeId}`;
+    const key = `${mirror.name}/${broker.internals.nodeId}`;
     const written = security.rows(stallTable).get(key)?.stalls ?? [];
     const fields = [
       "topicId",

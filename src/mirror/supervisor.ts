@@ -233,7 +233,7 @@ export class Supervisor {
     const link = this.#link;
     const { name, assignments } = topic;
     const { revision: ownerRevision, wanted, epoch } = topic.owner!;
-    const { admin, topics } = link.broker.forMirrors;
+    const { admin, topics } = link.broker.internals;
     const theirs = Object.fromEntries(source.configs.filter(isCopied));
     const changes: Record<string, string | null> = {};
     for (const config of topics.describeConfigs(topic.configs)) {

@@ -62,8 +62,8 @@ export async function surveyForKafka(
   broker: LocalBroker,
   groups: readonly GroupLag[],
 ): Promise<KafkaSurvey> {
-  const { controller, nodeId } = broker.forMonitoring;
-  const topics = allTopics(broker.forMonitoring.topics);
+  const { controller, nodeId } = broker.internals;
+  const topics = allTopics(broker.internals.topics);
   const held = topics
     .flatMap((topic) => topic.state.assignments.map((_, partition) => ({ topic, partition })))
     .filter((place) => replicasOf(place).includes(nodeId));
@@ -107,7 +107,7 @@ async function ownPartitions(
   broker: LocalBroker,
   held: readonly Place[],
 ): Promise<readonly ToldPartition[]> {
-  const { logs, nodeId } = broker.forMonitoring;
+  const { logs, nodeId } = broker.internals;
   const runs = (id: number | null): boolean => id !== null && broker.cluster.reaches(id);
   const logIdOf = ({ topic, partition }: Place): string => topic.logId(partition);
   const candidates = held.filter((place) => {

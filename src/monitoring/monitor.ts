@@ -43,7 +43,7 @@ export class Monitor {
 
   constructor(parts: MonitorParts) {
     const { broker } = parts;
-    const { nodeId } = broker.forMonitoring;
+    const { nodeId } = broker.internals;
     this.#parts = parts;
     this.#groups = new GroupSurvey(parts);
     this.watch = new AlertWatch({
@@ -105,7 +105,7 @@ export class Monitor {
   }
 
   get #url(): string {
-    const { controller, nodeId } = this.#parts.broker.forMonitoring;
+    const { controller, nodeId } = this.#parts.broker.internals;
     return controller.state.nodes.get(nodeId)?.http ?? this.#parts.url();
   }
 
@@ -121,7 +121,7 @@ export class Monitor {
   async #watchedSamples(): Promise<readonly Sample[]> {
     const { broker } = this.#parts;
     const health = await this.#health();
-    const instance = `node ${broker.forMonitoring.nodeId}`;
+    const instance = `node ${broker.internals.nodeId}`;
     return [...health, ...brokerSamples(broker)]
       .filter(({ name }) => watched.has(name))
       .map((sample) => ({ ...sample, labels: { ...sample.labels, instance } }));

@@ -15,7 +15,7 @@ const load = ({ traffic }: Topic): number => traffic.bytesIn + traffic.bytesOut;
 
 /** Whether the node, its peers and the partitions are well. Cost: a look at each partition. */
 export function healthSamples(broker: LocalBroker): readonly Sample[] {
-  const { controller, journal, topics } = broker.forMonitoring;
+  const { controller, journal, topics } = broker.internals;
   const offline = allTopics(topics).map((topic) => offlinePartitions(broker, topic));
   return [
     ...samplesOf({
@@ -32,7 +32,7 @@ export function healthSamples(broker: LocalBroker): readonly Sample[] {
 
 /** How much comes and goes, and how long it takes. */
 export function trafficSamples(broker: LocalBroker): readonly Sample[] {
-  const { topics, producing, fetching, journal } = broker.forMonitoring;
+  const { topics, producing, fetching, journal } = broker.internals;
   const busiest = allTopics(topics)
     .toSorted((a, b) => load(b) - load(a))
     .slice(0, topicsMax);
@@ -67,7 +67,7 @@ function reachesMajority(
 
 function peerSamples(broker: LocalBroker): readonly Sample[] {
   const lags = lagsMs(broker);
-  const others = broker.cluster.nodes().filter((one) => one.nodeId !== broker.forMonitoring.nodeId);
+  const others = broker.cluster.nodes().filter((one) => one.nodeId !== broker.internals.nodeId);
   return others.flatMap(({ nodeId, state, maintenance, tripMs }) => {
     const isInService = maintenance === "none";
     const values = {
@@ -81,7 +81,7 @@ function peerSamples(broker: LocalBroker): readonly Sample[] {
 }
 
 /** By node: how far its slowest voter is behind, of the partitions that are led here. */
-function lagsMs({ forMonitoring: { logs } }: LocalBroker): ReadonlyMap<number, number> {
+function lagsMs({ internals: { logs } }: LocalBroker): ReadonlyMap<number, number> {
   const lags = new Map<number, number>();
   for (const { members } of logs.reportsHere(logs.logIds()).values())
     for (const { nodeId, voter, lagMs } of members)

@@ -54,7 +54,7 @@ export class NodeJobs {
       use: topicUse(broker, jobsTopic),
       close: (jobs, graceMs) => jobs.close(graceMs),
     });
-    broker.forJobs.calls.serve(jobVerb, async (call) => await (await this.open()).answer(call));
+    broker.internals.calls.serve(jobVerb, async (call) => await (await this.open()).answer(call));
   }
 
   /** Once the door is open. The answer's stop() ends the tasks first. Throws the Fault invalid_config for a bad port or folder. */

@@ -59,7 +59,7 @@ export function lazyParts(parts: Parts, needs: Needs) {
       },
     }),
   };
-  const { calls } = broker.forJobs;
+  const { calls } = broker.internals;
   calls.serve(streamVerb, async (call) => (await lazy.durableStreams.open()).streams.answer(call));
   calls.serve(basinVerb, async (call) => (await lazy.s2.open()).answer(call));
   calls.serve(pushVerb, async (call) => (await lazy.push.open()).answer(call));

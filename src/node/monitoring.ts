@@ -63,7 +63,7 @@ export class NodeMonitoring {
     ];
     this.#readers = async () =>
       [await push.loading, await jobs.loading].flatMap((part) => part?.readers() ?? []);
-    const { calls, nodeId } = broker.forMonitoring;
+    const { calls, nodeId } = broker.internals;
     this.#reports = new JsonCall(
       { calls, nodeId, verb: "alert-report", timeoutMs: askMs },
       async () => await (await this.open()).watch.report(),

@@ -47,7 +47,7 @@ interface Table {
 
 /** When the broker runs, and before clients come. A table that fails is logged. Cost: each is read once. */
 export async function giveUpDamagedRows(broker: LocalBroker, needs: Needs): Promise<void> {
-  for (const stored of Array.from(broker.forMonitoring.journal.replicas())) {
+  for (const stored of Array.from(broker.internals.journal.replicas())) {
     const topic = broker.controller.state.topicById(placeOf(stored.logId)?.topicId ?? "");
     if (!topic || !isSoleTable(topic)) continue;
     await giveUp(topic, stored, { ...needs, broker }).catch((fault: unknown) => {
@@ -62,13 +62,13 @@ async function giveUp(
   stored: ReplicaState,
   { world, log, broker }: Needs & { readonly broker: LocalBroker },
 ): Promise<void> {
-  const { journal } = broker.forMonitoring;
+  const { journal } = broker.internals;
   const table = tables[name]?.() ?? { apply: () => undefined, precautions: () => [] };
   const holes = await readAround(journal, stored, table);
   if (holesIn(stored).length === 0) return;
   // Once it leads, all that was read is committed.
   granted(await broker.records.currentBounds(name, [0], "linearizable"));
-  const writer = new FoldedLog({ ...broker.forJobs, world, broker }, name, () => table);
+  const writer = new FoldedLog({ ...broker.internals, world, broker }, name, () => table);
   for (const left = writer.encode(table.precautions(world)); left.length > 0;)
     if (
       !(await writer.append({ topicId, offset: stored.nextOffset }, left.splice(0, rowsPerBatch)))

@@ -165,7 +165,7 @@ export class Push {
   async report(subscription: Subscription): Promise<Report & { readonly node: number }> {
     const { broker, security } = this.#parts;
     const { name, owner, settings, state } = subscription;
-    const { calls, nodeId } = broker.forJobs;
+    const { calls, nodeId } = broker.internals;
     const node = this.#drivers.nodeOf(name);
     const silent = { ...this.#reportHere(""), problem: `Node ${node} does not answer` };
     const report =

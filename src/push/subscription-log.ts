@@ -43,7 +43,7 @@ export class SubscriptionLog {
     this.#world = world;
     this.#broker = broker;
     this.#read = read;
-    const { slabs, topics } = broker.forJobs;
+    const { slabs, topics } = broker.internals;
     const parts = { world, slabs, topics, broker };
     this.#log = new FoldedLog(parts, subscriptionsTopic, () => new SubscriptionTable());
   }
@@ -107,7 +107,7 @@ export class SubscriptionLog {
       value: one && JSON.stringify(one),
     }));
     if (records.length > 0 && topicId === null) {
-      granted(await this.#broker.forJobs.admin.internal(subscriptionsTopic));
+      granted(await this.#broker.internals.admin.internal(subscriptionsTopic));
       return false;
     }
     if (records.length > 0) {

@@ -103,7 +103,7 @@ export class Catalog extends FoldedLog<CatalogTable> {
   #changing: Promise<unknown> = Promise.resolve();
 
   constructor(world: World, broker: LocalBroker) {
-    const { slabs, topics } = broker.forJobs;
+    const { slabs, topics } = broker.internals;
     super({ world, slabs, topics, broker }, s2Topic, () => new CatalogTable());
     this.#world = world;
     this.#broker = broker;
@@ -135,7 +135,7 @@ export class Catalog extends FoldedLog<CatalogTable> {
       if (record === null) return;
       if (topicId === null) {
         granted(this.#broker.levels.refusal("S2's API", 3));
-        granted(await this.#broker.forJobs.admin.internal(s2Topic));
+        granted(await this.#broker.internals.admin.internal(s2Topic));
       } else if (await this.append({ offset, topicId }, this.encode([record])))
         // The record is written: a failure to read it back is the next reader's.
         return void (await this.current().catch(() => undefined));

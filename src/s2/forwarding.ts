@@ -26,7 +26,7 @@ const timeoutMs = 20_000;
 
 /** What the leader has made of each. null: nothing was written, and this node must try by itself. Rejects with a Fault. */
 export async function forward(
-  { cluster, forJobs: { calls, nodeId } }: LocalBroker,
+  { cluster, internals: { calls, nodeId } }: LocalBroker,
   stream: Stream,
   group: readonly Append[],
 ): Promise<readonly (AppendAck | S2Error)[] | null> {

@@ -30,7 +30,7 @@ export class S2 {
     this.#world = world;
     this.#broker = broker;
     this.catalog = catalog;
-    this.streams = new Streams({ world, broker, catalog, slabs: broker.forJobs.slabs });
+    this.streams = new Streams({ world, broker, catalog, slabs: broker.internals.slabs });
     this.basins = new Basins(world, catalog, this.streams);
     this.#awaitSweep();
   }
@@ -39,7 +39,7 @@ export class S2 {
    *  rejects: what fails is tried by the next one. */
   async sweep(): Promise<void> {
     this.streams.forgetDeleted();
-    if (this.#broker.cluster.leaderIdOf(s2Topic, 0) !== this.#broker.forJobs.nodeId) return;
+    if (this.#broker.cluster.leaderIdOf(s2Topic, 0) !== this.#broker.internals.nodeId) return;
     const table = await this.catalog.table().catch(() => null);
     for (const { name, deletedAt } of Array.from(table?.basins.values() ?? [])) {
       if (deletedAt !== null) await this.basins.finishDeleting(name).catch(() => undefined);

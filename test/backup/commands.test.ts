@@ -278,7 +278,7 @@ test.each(["__durable_streams", "__s2"])(
     await a.write("orders", ["a=1"]);
     await a.send(a.admin, "PUT /compat/durable-streams/v1/stream/chat", ["hello"]);
     await s2(a, "POST /basins", { basin: "my-basin" });
-    const log = granted(a.broker.forJobs.topics.byName(table)!.log(0)!);
+    const log = granted(a.broker.internals.topics.byName(table)!.log(0)!);
     using _damage = spyOn(log, "atLeader").mockResolvedValue(refuse("storage_damaged", "flipped"));
     expect(await ran(a, `backup ${folder.path} --topic *`)).toContain(`${table} is damaged`);
     await ran(b, `restore ${folder.path}`);

@@ -83,7 +83,7 @@ test("an empty stream of S2 stays until the leap is believed", async () => {
 
 test.each(["API key", "revocation"])("no %s is removed for its age", async (what) => {
   const { cluster, node, world, broker } = await justBooted();
-  const { journal } = broker.forMonitoring;
+  const { journal } = broker.internals;
   const needs = { world, journal, log: silentLog, options: {}, key: null, opened: { dir: null } };
   const security = await cluster.until(openSecurity(needs, broker, null));
   granted(await cluster.until(security.change([providers.put("idp", {} as never)])));

@@ -33,7 +33,7 @@ test("a successor that is moved away while its predecessor is dropped is not cre
   const open = (): void => {
     const drop = slow.journal.drop.bind(slow.journal);
     spyOn(slow.journal, "drop").mockImplementation((one) => disk.promise.then(() => drop(one)));
-    void slow.broker.forMonitoring.logs.wake(logId);
+    void slow.broker.internals.logs.wake(logId);
   };
   await cluster.until(slow.start().then(open));
   await moveTo([1, 4, 3]);
@@ -45,8 +45,8 @@ test("a successor that is moved away while its predecessor is dropped is not cre
 
 test("a wait for the leaders of a topic that was deleted keeps none of its logs", async () => {
   const cluster = await BrokerCluster.of(3);
-  const { topics, forMonitoring } = cluster.node(1).broker;
-  const { logs } = forMonitoring;
+  const { topics, internals } = cluster.node(1).broker;
+  const { logs } = internals;
   const { topicId } = must(await cluster.until(topics.create({ name: "t" })));
   must(await cluster.until(topics.delete("t")));
   using made = spyOn(logs, "log");

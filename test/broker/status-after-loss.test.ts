@@ -25,7 +25,7 @@ test("a replica that a restored folder lacks is told as neither voter nor in syn
     if ("ok" in status) throw new Error(status.detail);
     const { members } = status.partitions[0];
     for (const nodeId of [1, 2]) {
-      const { logs } = cluster.node(nodeId).broker.forMonitoring;
+      const { logs } = cluster.node(nodeId).broker.internals;
       const [report] = (await cluster.until(Promise.resolve(logs.reports(logs.logIds())))).values();
       expect(report.members.map(({ inSync }) => inSync)).toEqual(
         members.map(({ inSync }) => inSync),
@@ -82,7 +82,7 @@ test("a restored one of two replicas is told as in sync only when it is refilled
   restore();
   await cluster.until(node.start());
   node.diskMs.append = 200;
-  const { logs } = cluster.node(4).broker.forMonitoring;
+  const { logs } = cluster.node(4).broker.internals;
   const isInSync = () => logs.reportsHere([logId]).get(logId)!.members[1].inSync;
   await cluster.eventually("its being told as in sync", isInSync);
   expect(node.host.stored(logId)!.lastIndex).toBeGreaterThanOrEqual(lastIndex);

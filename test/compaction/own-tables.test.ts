@@ -28,7 +28,7 @@ async function tableIn(name: string, more = {}) {
   const settings = { "log.cleaner.backoff.ms": "1000", ...more };
   const cluster = await BrokerCluster.of(3, { settings });
   const [{ world }, broker] = [cluster, cluster.broker(1) as LocalBroker];
-  const { slabs, topics, admin } = broker.forJobs;
+  const { slabs, topics, admin } = broker.internals;
   const configs = { "cleanup.policy": "compact" };
   if (name === "_schemas") granted(await cluster.until(admin.create({ name, configs })));
   else granted(await cluster.until(admin.internal(name)));
@@ -86,7 +86,7 @@ async function overtaken(written: Record<"before" | "meanwhile", TextRecord[]>, 
   const { cluster, world, broker, write } = await tableIn("__durable_streams", settings);
   const page = row("page", JSON.stringify("x".repeat(300_000)));
   await cluster.until(write(...written.before, page, page));
-  const log = granted(broker.forJobs.topics.byName("__durable_streams")!.log(0)!);
+  const log = granted(broker.internals.topics.byName("__durable_streams")!.log(0)!);
   const atLeader = log.atLeader.bind(log);
   const spy = spyOn(log, "atLeader").mockImplementation(async (verb, ...rest) => {
     const answer = await atLeader(verb, ...rest);

@@ -24,7 +24,7 @@ function doorBeside(node: TestNode, world: World) {
   const { broker } = node.running!;
   const instances = new Instances(world, broker);
   const options = { instances: () => Promise.resolve(instances) };
-  return createDoor({ broker, slabs: broker.forJobs.slabs, world, options });
+  return createDoor({ broker, slabs: broker.internals.slabs, world, options });
 }
 
 async function subscribed(group: string, topic: string, config: object = {}) {

@@ -24,7 +24,7 @@ const gone = { signal: AbortSignal.abort(), graceEnd: 0 };
 
 test("an internal topic is made for who waits for it, though the first to ask has left", async () => {
   const cluster = await BrokerCluster.of(3);
-  const make = () => cluster.node(2).broker.forJobs.admin.internal(offsetsTopic);
+  const make = () => cluster.node(2).broker.internals.admin.internal(offsetsTopic);
   const [, made] = await cluster.until(Promise.all([onBehalfOf(gone, make), make()]));
   expect("code" in made).toBe(false);
 });

@@ -53,7 +53,7 @@ test("a request to the registry keeps no heavy turn while the registry works", a
 }, 30_000);
 
 test("a large body leaves the line when its caller is gone", async () => {
-  const door = createDoor({ broker, slabs: broker.forJobs.slabs, world: systemWorld });
+  const door = createDoor({ broker, slabs: broker.internals.slabs, world: systemWorld });
   using _ = spyOn(Turns.prototype, "now").mockReturnValue(null);
   const listeners: (() => void)[] = [];
   const body = {

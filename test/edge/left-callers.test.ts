@@ -15,7 +15,7 @@ const { underWayBytesMax } = limits;
 Object.assign(limits, { underWayBytesMax: 3_000_000 });
 const s2 = new S2(systemWorld, broker);
 const options = { s2: () => Promise.resolve(s2) };
-const door = createDoor({ broker, slabs: broker.forJobs.slabs, world: systemWorld, options });
+const door = createDoor({ broker, slabs: broker.internals.slabs, world: systemWorld, options });
 Object.assign(limits, { underWayBytesMax });
 afterAll(() => (door.close(), s2.close(), cluster[Symbol.asyncDispose]()));
 for (const topic of ["stuck", "fine"]) await cluster.createTopic(topic, { partitions: 1 });

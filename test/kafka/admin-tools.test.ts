@@ -134,7 +134,7 @@ test.each([
     });
     if ("heldBy" in node) throw new Error("The store is in memory");
     await using _stop = { [Symbol.asyncDispose]: () => node.stop({ graceMs: 0 }) };
-    await node.broker.forJobs.admin.internal(resourceName);
+    await node.broker.internals.admin.internal(resourceName);
     await using client = await WireClient.connect(node.kafka!);
     const configs = [{ name: "cleanup.policy", value: policy }];
     const resources = [{ resourceType: 2, resourceName, configs }];

@@ -19,7 +19,7 @@ async function rig() {
   const { world } = cluster;
   const [current, lagging] = [1, 3].map((nodeId) => cluster.node(nodeId).broker);
   const coordinateAt = async (nodeId: number, name = offsetsTopic) => {
-    const internal = must(await cluster.until(current.forJobs.admin.internal(name)));
+    const internal = must(await cluster.until(current.internals.admin.internal(name)));
     const place = { topic: name, partition: partitionOfKey(internal, groupId) };
     must(await cluster.until(current.cluster.transferLeadership(place, nodeId)));
     await world.run(100);

@@ -29,7 +29,7 @@ async function deposed(name: string) {
   const ask = (broker = a.broker) =>
     clients({ ...partsOf(a), broker, caller: anonymous }, { topics: "t", awaitsMarkers });
   await world.until(ask());
-  const topic = a.broker.forMirrors.topics.byName(name)!;
+  const topic = a.broker.internals.topics.byName(name)!;
   const votersOf = (key: string) => idsOf(topic.state.assignments[partitionOfKey(topic, key)]);
   const key = "abcdefghij".split("").find((one) => !votersOf(one).includes(1))!;
   const old = cluster.leaderOf(name, partitionOfKey(topic, key))!;

@@ -42,7 +42,7 @@ test("the last record before each offset is a reader's, and compaction changes n
 
 test("of a page's last batch only the last record is unpacked", async () => {
   const { a } = await twoSites();
-  const plain = spyOn(a.broker.forMirrors.large, "plain");
+  const plain = spyOn(a.broker.internals.large, "plain");
   expect(await lastIn(partsOf(a), keyedBatch(["a", "b", "c"]).bytes)).toMatchObject({ offset: 2 });
   expect(plain.mock.calls.map(([, fromOffset]) => fromOffset)).toEqual([2]);
 }, 120_000);

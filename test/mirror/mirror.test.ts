@@ -89,7 +89,7 @@ test("a copy crosses a hole of more than 31 bits, and retention passes it", asyn
 
 /** Checking a batch takes 200 ms, as a large page does. */
 function slowChecks({ broker, cluster }: Site) {
-  const { large } = broker.forMirrors;
+  const { large } = broker.internals;
   const check = large.check.bind(large);
   return spyOn(large, "check").mockImplementation((batch, rules) =>
     sleep(cluster.world, 200).then(() => check(batch, rules)),
@@ -292,7 +292,7 @@ test("the status tells why a partition stands still, whichever node leads it, un
   await world.run(3_000);
   const partition = [0, 1, 2].find((one) => !isLedByController(b, one))!;
   const checks = b.cluster.nodes.map(({ broker }) =>
-    spyOn(broker.forMirrors.large, "check").mockImplementation(() =>
+    spyOn(broker.internals.large, "check").mockImplementation(() =>
       Promise.resolve(refuse("invalid_record", "Not this one")),
     ),
   );

@@ -43,7 +43,7 @@ test.each(["a", "b"] as const)(
     await commit(a, 0, { groupId: "h" });
     await commit(b, 2, { groupId: "h" });
     await world.run(7_000);
-    const topic = sites[name].broker.forMirrors.topics.byName(offsetsTopic)!;
+    const topic = sites[name].broker.internals.topics.byName(offsetsTopic)!;
     const log = topic.log(partitionOfKey(topic, "h"))!;
     const nobody = refuse("not_leader_or_follower", "It has no leader");
     const goOffline = () => [

@@ -64,7 +64,7 @@ export async function commit(site: Site, offset: number, member = {}): Promise<v
 
 /** Until the result is disposed. */
 export function loseMarkers({ broker }: Pick<Site, "broker">, name: string): DisposableStack {
-  const topic = broker.forMirrors.topics.byName(name)!;
+  const topic = broker.internals.topics.byName(name)!;
   const loss = new DisposableStack();
   for (let partition = 0; partition < topic.partitions; partition += 1) {
     const log = topic.log(partition)!;

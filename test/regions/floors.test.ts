@@ -54,7 +54,7 @@ test("a local answer goes on to the end that it began with, though its replica h
   const headers = { accept: mediaTypes.lines, ...at("local") };
   const request = new Request(`http://localhost${topic}/records`, { headers });
   const answer = await cluster.until(Promise.resolve(doors[1].fetch(request)));
-  const log = cluster.node(2).broker.forMonitoring.logs.log(`${topicId}/0`);
+  const log = cluster.node(2).broker.internals.logs.log(`${topicId}/0`);
   const here = log.here!;
   const empty = { bounds: () => emptyBounds, fetch: () => nothing, onAdvance: () => () => {} };
   const replica = { highWatermark: 0, role: here.replica.role, members: here.replica.members };

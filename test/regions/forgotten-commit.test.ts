@@ -55,7 +55,7 @@ test("a session that has seen no more than is left reads on, and so does a reade
 
 test("every read is held to its own session, though the neighbour seemed to have it all when the read began", async () => {
   const { cluster, doors, topicId, sawAll } = await openForgetful();
-  const log = cluster.node(4).broker.forMonitoring.logs.log(`${topicId}/0`);
+  const log = cluster.node(4).broker.internals.logs.log(`${topicId}/0`);
   using _ = spyOn(log, "has").mockReturnValue(true);
   const all: typeof reads = [
     ...reads.map(([path, headers]) => [`${topic}/${path}`, headers] as const),

@@ -50,7 +50,7 @@ test.each([
   await ask(4, records, at("local"));
   await leaveNode2(cluster, topicId);
   await reassign(cluster, [1, 3, 2]);
-  const { regions } = cluster.node(4).broker.forMonitoring.logs;
+  const { regions } = cluster.node(4).broker.internals.logs;
   await cluster.eventually("a neighbour", () => regions.neighboursOf(`${topicId}/0`).length > 0);
   cluster.node(2).diskMs.append = 60_000;
   const { json } = await ask(4, `GET /v1/topics/t/${path}`, { ...session, ...at("local") });
@@ -94,7 +94,7 @@ test("a read that waits for more tells the end of what it has, though an empty r
   const fetching = cluster.broker(2).records.fetch(waiting);
   await leaveNode2(cluster, topicId);
   await reassign(cluster, [1, 3, 2]);
-  const log = cluster.node(2).broker.forMonitoring.logs.log(`${topicId}/0`);
+  const log = cluster.node(2).broker.internals.logs.log(`${topicId}/0`);
   await cluster.eventually("the empty replica", () => log.here?.bounds().highWatermark === 0);
   leaving.abort();
   const fetched = must(await cluster.until(fetching));

@@ -238,7 +238,7 @@ test("the session of plain records covers the end of the transaction that was op
 test("a leader's report that has less than a session does not say where the last records begin", async () => {
   const { ask, write, world, cluster, topicId } = await openDoors(2);
   await write(1);
-  const { logs } = cluster.node(2).broker.forMonitoring;
+  const { logs } = cluster.node(2).broker.internals;
   const before = await cluster.until(
     Promise.resolve(logs.reports([`${topicId}/0`, `${topicId}/1`])),
   );

@@ -130,7 +130,7 @@ test.each([0, 1])(
     const forged = { ...kept, headers: [[ownHeaders.closed, Buffer.from("x")] as const] };
     const end = { topic: "s2.my-basin.s", topicId: row.topicId, offset: 0 };
     const records = at === 0 ? [forged] : [kept, forged];
-    await cluster.until(appendIfEndsAt({ broker, slabs: broker.forJobs.slabs }, end, records));
+    await cluster.until(appendIfEndsAt({ broker, slabs: broker.internals.slabs }, end, records));
     await cluster.until(slow.sweep());
     expect(await cluster.until(other.streams.current(name))).not.toBeNull();
     expect(await cluster.until(other.streams.open(row).log.end())).toMatchObject({
@@ -165,7 +165,7 @@ test.each([37, 200_000])(
     const headers = [[ownHeaders.fence, new Uint8Array(bytes)] as const];
     const forged = { key: null, value: null, headers, timestamp: cluster.world.now() };
     const end = { topic: "s2.my-basin.s", topicId: row.topicId, offset: 0 };
-    await cluster.until(appendIfEndsAt({ broker, slabs: broker.forJobs.slabs }, end, [forged]));
+    await cluster.until(appendIfEndsAt({ broker, slabs: broker.internals.slabs }, end, [forged]));
     await cluster.until(
       other.streams.open(row).appender.append({
         input: { records: [{ headers: [], body: Buffer.from("next") }] },

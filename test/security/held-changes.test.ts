@@ -76,7 +76,7 @@ test("nor does a revoked key leave anything behind that does not pass the contro
   const readBarrier = replica.readBarrier.bind(replica);
   const deletion = "DELETE /v1/topics/t/partitions/0/records?before=0";
   const app = { code: "export default 1", shards: 1 };
-  granted(await broker.forJobs.admin.internal(jobsTopic));
+  granted(await broker.internals.admin.internal(jobsTopic));
   // The node hears of the revocation only if it asks.
   spyOn(replica, "readBarrier").mockImplementation((ms) => {
     ended.mockReturnValue(refuse("authentication_failed", "Revoked"));

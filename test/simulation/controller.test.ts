@@ -560,7 +560,7 @@ test("two far voters that are used in step elect a leader", () => {
   const assignments = [[1, 2].map((nodeId) => ({ nodeId, incarnation: 1 }))];
   site.await(site.brokers[0].controller.submit({ kind: "createTopic", ...topic, assignments }));
   site.run(1_000);
-  const logs = site.brokers.map(({ forMirrors }) => forMirrors.topics.byName("t")!.log(0)!);
+  const logs = site.brokers.map(({ internals }) => internals.topics.byName("t")!.log(0)!);
   for (const log of logs) void log.open();
   site.run(0);
   const use = (n: number) => void logs[n].here!.replica.leader(100).catch(() => 0);

@@ -532,7 +532,7 @@ test.each([
 test("a partition that is open and was never written to is not lost", () => {
   using site = new Site(1);
   const { broker } = formed(site, 3, [1]).node(1);
-  site.await(Promise.resolve(broker!.forMonitoring.logs.host(`${topicId}/0`)));
+  site.await(Promise.resolve(broker!.internals.logs.host(`${topicId}/0`)));
   expect(site.await(broker!.cluster.recoveryPlan())).toMatchObject({
     detail: expect.stringContaining("nothing is lost"),
   });

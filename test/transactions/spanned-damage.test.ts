@@ -360,7 +360,7 @@ test.each([
     await flip();
     await restart();
     expect(await answerAt(0)).toMatchObject(inDoubt);
-    const log = broker.forMirrors.topics.byName(topic)!.log(0)!;
+    const log = broker.internals.topics.byName(topic)!.log(0)!;
     const seal = () => cluster.until(log.atLeader(verbs.setSeal, { epoch: 0, sealed: true }));
     const end = { ok: true, offset: 3, isFinal: true } as const;
     expect(await seal()).toEqual(end);

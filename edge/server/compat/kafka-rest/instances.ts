@@ -102,7 +102,7 @@ export class Instances {
   #sweptAt = -Infinity;
 
   constructor(world: World, broker: LocalBroker) {
-    const { slabs, topics } = broker.forJobs;
+    const { slabs, topics } = broker.internals;
     const parts: FoldParts = { world, slabs, topics, broker };
     this.#world = world;
     this.#broker = broker;
@@ -125,7 +125,7 @@ export class Instances {
   async put(instance: Instance, revision: string | null): Promise<StoredInstance | undefined> {
     if (this.#broker.topics.named(instancesTopic) === null) {
       granted(this.#broker.levels.refusal("consumer instances", level));
-      granted(await this.#broker.forJobs.admin.internal(instancesTopic));
+      granted(await this.#broker.internals.admin.internal(instancesTopic));
     }
     const next = Buffer.from(this.#world.randomBytes(9)).toString("base64url");
     const stored = await this.#change(instance, (current) =>
