@@ -117,12 +117,16 @@ export function changed(catalogue: Catalogue, changes: Iterable<CatalogueChange>
 export function sourceNamed(sources: Catalogue["sources"], name: string): Source {
   const found = sources.get(name);
   if (found !== undefined) return found;
-  const near = [...sources.keys()].find((other) => other.toUpperCase() === name.toUpperCase());
   const hint =
-    near === undefined
-      ? "SHOW STREAMS, TABLES and VIEWS list the names; CREATE STREAM gives a topic one."
-      : `Did you mean ${printName(near)}? A name in quotes keeps its case.`;
-  return fail("unknown_source", `${printName(name)} does not exist. ${hint}`);
+    caseHint(name, [...sources.values()]) ||
+    ". SHOW STREAMS, TABLES and VIEWS list the names; CREATE STREAM gives a topic one.";
+  return fail("unknown_source", `${printName(name)} does not exist${hint}`);
+}
+
+/** The end of a message about an unknown name; empty unless a known one differs only in case. */
+export function caseHint(unknown: string, known: readonly { name: string }[]): string {
+  const near = known.find(({ name }) => name.toUpperCase() === unknown.toUpperCase());
+  return near ? `. Did you mean ${printName(near.name)}? A name in quotes keeps its case.` : "";
 }
 
 type Said = Pick<PersistentQuery, "settings" | "text">;

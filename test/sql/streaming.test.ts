@@ -450,6 +450,9 @@ describe("a statement is refused", () => {
     ],
     ["5000 columns, operators and calls", `SELECT ARRAY[${"id, ".repeat(5_000)}id] FROM orders`],
     ["Did you mean ORDERS?", "DROP STREAM `orders`"],
+    ["Did you mean ID?", "INSERT INTO orders (`id`) VALUES (1)"],
+    ["Did you mean `n`?", "CREATE VIEW v INDEX (n) AS SELECT COUNT(*) AS `n` FROM orders"],
+    ["Did you mean `t`?", "CREATE STREAM s WITH (timestamp='t') AS SELECT id, 1 `t` FROM orders"],
     ["add PARTITIONS=1", "CREATE STREAM s (a INT) WITH (kafka_topic='new', value_format='JSON')"],
     ["has no property TOPIC", "CREATE STREAM s (a INT) WITH (topic='orders')"],
     [

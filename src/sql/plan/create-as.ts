@@ -1,6 +1,7 @@
 // Statements that start a persistent query: CREATE STREAM, TABLE or VIEW .. AS SELECT, and INSERT INTO .. SELECT.
 
 import {
+  caseHint,
   columnsOf,
   sourceNamed,
   sourceTextOf,
@@ -136,7 +137,10 @@ function viewOf(source: Source, { indexes }: CreateAs, step: Step): SourceView |
     fail("limit_exceeded", `A table may have ${indexesMax} indexes, each on as many columns`);
   const unknown = indexes.flat().find((name) => !names.includes(name));
   if (unknown !== undefined)
-    fail("unknown_column", `INDEX names ${printName(unknown)}, which is not among the columns`);
+    fail(
+      "unknown_column",
+      `INDEX names ${printName(unknown)}, which is not among the columns${caseHint(unknown, columnsOf(source))}`,
+    );
   return source.window ? { indexes, retentionMs: retentionOf(step) } : { indexes };
 }
 

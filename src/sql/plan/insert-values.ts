@@ -1,6 +1,6 @@
 // INSERT INTO .. VALUES: constants as the records of a source's topic. All rows are checked before any is written.
 
-import { sourceNamed, type Source } from "../catalogue.ts";
+import { caseHint, sourceNamed, type Source } from "../catalogue.ts";
 import { constantOf } from "../compile.ts";
 import { fail } from "../errors.ts";
 import type { InsertPlan, Planning } from "../plan.ts";
@@ -79,7 +79,7 @@ function givenRow(
     if (type === undefined)
       fail(
         "unknown_column",
-        `${printName(source.name)} has no column ${printName(name)} that can be written`,
+        `${printName(source.name)} has no column ${printName(name)} that can be written${caseHint(name, own)}`,
       );
     found.set(name, constantOf(values[at], type, environment));
   }

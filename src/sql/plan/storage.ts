@@ -1,6 +1,12 @@
 // How a source lies in its topic: formats, schemas, timestamp and the topic itself. Shared by CREATE with and without AS.
 
-import { columnsOf, type RecordFormat, type Source, type SourceTopic } from "../catalogue.ts";
+import {
+  caseHint,
+  columnsOf,
+  type RecordFormat,
+  type Source,
+  type SourceTopic,
+} from "../catalogue.ts";
 import { fail, SqlError } from "../errors.ts";
 import {
   checkFormat,
@@ -178,7 +184,7 @@ export function checkStorage(source: Stored): void {
     columnsOf(source).find(({ name }) => name === column) ??
     fail(
       "invalid_property",
-      `TIMESTAMP names ${printName(column)}, which is not among the columns`,
+      `TIMESTAMP names ${printName(column)}, which is not among the columns${caseHint(column, columnsOf(source))}`,
     );
   if (!["BIGINT", "TIMESTAMP", "STRING"].includes(type.kind))
     fail(
