@@ -82,8 +82,12 @@ export class Pulls {
   }
 
   /** As run(), but the text is made where the query runs, within its limits. */
-  async lines(query: Query, tables: readonly ViewTable[], limits: Limits = {}): Promise<Lines> {
-    const { rows, ...rest } = await this.#answer({ query, tables, asLines: true }, limits);
+  async lines(
+    query: Query,
+    tables: readonly ViewTable[],
+    { times, ...limits }: Limits & Pick<Question, "times"> = {},
+  ): Promise<Lines> {
+    const { rows, ...rest } = await this.#answer({ query, tables, asLines: true, times }, limits);
     const pieces = rows.map(([piece]) => piece as string);
     const chars = pieces.reduce((sum, { length }) => sum + length, 0);
     if (chars > smallCharsMax && this.#heldChars + chars > heldCharsMax)

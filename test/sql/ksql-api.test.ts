@@ -88,6 +88,20 @@ test("a query comes in each of the three forms, and PRINT as lines", async () =>
   );
 }, 60_000);
 
+test("times in rows are texts, but in a STRUCT, beyond the calendar, and at /v1/sql", async () => {
+  const time = "FROM_UNIXTIME(12343335)";
+  const columns = `${time}, FROM_DAYS(1), CAST(${time} AS TIME), MAP('a' := ARRAY[${time}, NULL]), STRUCT(a := ${time}), FROM_DAYS(100000001)`;
+  const text = "1970-01-01T03:25:43.335";
+  const row = [text, "1970-01-02", "03:25:43", { a: [text, null] }, { A: 12_343_335 }, 100_000_001];
+  for (const source of ["revenue", "orders"]) {
+    const sql = `SELECT ${columns} FROM ${source} LIMIT 1;`;
+    expect(await (await post("/query-stream", { sql })).text()).toContain(JSON.stringify(row));
+  }
+  expect(await sqlAt(broker.url).rows(`SELECT ${time} FROM revenue LIMIT 1`)).toEqual([
+    [12_343_335],
+  ]);
+}, 60_000);
+
 test("rows of /inserts-stream are acknowledged up to a bad one, and reach a push query, which is closed by its id", async () => {
   const create =
     "CREATE STREAM big (id BIGINT, tags MAP<STRING, INT>) WITH (KAFKA_TOPIC='big', VALUE_FORMAT='JSON', PARTITIONS=1);";

@@ -93,7 +93,7 @@ async function answerQuery(call: RouteContext, wanted: Form): Promise<HttpAnswer
   const request = { ...asked, properties: { "auto.offset.reset": "latest", ...asked.properties } };
   try {
     const scriptCall = new ScriptCall(call);
-    const script = await scriptCall.script(request);
+    const script = await scriptCall.script(request, "texts");
     const kinds = script.statements
       .map(({ statement }) => statement.kind)
       .filter((kind) => kind !== "set" && kind !== "define");

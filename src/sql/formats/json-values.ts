@@ -9,7 +9,14 @@ import { doubleText, parseBase64, parseDouble, parseInteger, textOf } from "../c
 import { exactOf, fitted } from "../decimal.ts";
 import { fail, SqlError } from "../errors.ts";
 import { dayMs, parseDate, parseTime, parseTimestamp } from "../time-text.ts";
-import { typesIn, typeText, type SqlType, type StructType, type Value } from "../types.ts";
+import {
+  isTemporal,
+  typesIn,
+  typeText,
+  type SqlType,
+  type StructType,
+  type Value,
+} from "../types.ts";
 import type { Entries, List } from "../values.ts";
 
 type Reader = (json: unknown) => Value;
@@ -206,19 +213,25 @@ function kindOf(json: unknown): string {
   return typeof json === "object" ? "a number" : `a ${typeof json}`;
 }
 
+/** "texts": ISO 8601, as ksqlDB's REST API has them in rows. Within a STRUCT it has numbers too. Default: "numbers". */
+export type TimeForm = "numbers" | "texts";
+
 /** What writes values of a type as JSON text. NaN and the infinities are strings. */
-export function jsonTextWriter(type: SqlType): (value: Value) => string {
-  const write = presentWriter(type) as (value: Value) => string;
+export function jsonTextWriter(type: SqlType, times?: TimeForm): (value: Value) => string {
+  const write = presentWriter(type, times) as (value: Value) => string;
   return (value) => (value === null ? "null" : write(value));
 }
 
 /** What writes a row as a JSON array. */
-export function jsonRowWriter(columns: readonly { type: SqlType }[]): (row: List) => string {
-  const writers = columns.map(({ type }) => jsonTextWriter(type));
+export function jsonRowWriter(
+  columns: readonly { type: SqlType }[],
+  times?: TimeForm,
+): (row: List) => string {
+  const writers = columns.map(({ type }) => jsonTextWriter(type, times));
   return (row) => `[${writers.map((write, at) => write(row[at])).join()}]`;
 }
 
-function presentWriter(type: SqlType): (value: never) => string {
+function presentWriter(type: SqlType, times?: TimeForm): (value: never) => string {
   switch (type.kind) {
     case "STRING":
       return (text: string) => JSON.stringify(text);
@@ -227,11 +240,11 @@ function presentWriter(type: SqlType): (value: never) => string {
     case "DOUBLE":
       return (value: number) => (Number.isFinite(value) ? doubleText(value) : `"${value}"`);
     case "ARRAY": {
-      const item = jsonTextWriter(type.item);
+      const item = jsonTextWriter(type.item, times);
       return (items: List) => `[${items.map(item).join()}]`;
     }
     case "MAP": {
-      const value = jsonTextWriter(type.value);
+      const value = jsonTextWriter(type.value, times);
       const entry = ([key, item]: Entries[number]) =>
         `${JSON.stringify(textOf(key, type.key))}:${value(item)}`;
       return (entries: Entries) => `{${entries.map(entry).join()}}`;
@@ -248,6 +261,13 @@ function presentWriter(type: SqlType): (value: never) => string {
       };
     }
     default:
-      return String;
+      return times === "texts" && isTemporal(type) ? timeTextWriter(type) : String;
   }
+}
+
+/** What no Date holds stays a number, so that it does not end the query. */
+function timeTextWriter(type: SqlType): (count: number) => string {
+  const countMax = 100_000_000 * (type.kind === "DATE" ? 1 : dayMs);
+  return (count) =>
+    count < -countMax || count > countMax ? String(count) : `"${textOf(count, type)}"`;
 }

@@ -3,7 +3,7 @@
 import type { SqlRow } from "../../journal/sqlite.ts";
 import type { ViewTable } from "../../views/table.ts";
 import { fail } from "../errors.ts";
-import { jsonRowWriter } from "../formats/json-values.ts";
+import { jsonRowWriter, type TimeForm } from "../formats/json-values.ts";
 import type { Functions } from "../functions/catalogue.ts";
 import type { Query } from "../syntax.ts";
 import type { Row } from "../types.ts";
@@ -20,6 +20,8 @@ export interface Question {
   readonly tables: readonly ViewTable[];
   /** Each row of the Answer is then one text: the JSON arrays of some rows, with line breaks between them. */
   readonly asLines?: boolean;
+  /** In those lines. */
+  readonly times?: TimeForm | undefined;
 }
 
 export interface Answer {
@@ -46,7 +48,7 @@ export interface Means {
 
 /** Throws SqlError, and what the means throw. */
 export function answer(question: Question, { functions, scan, tick }: Means): Answer {
-  const { query, tables, asLines = false } = question;
+  const { query, tables, asLines = false, times } = question;
   const errors = new Set<string>();
   const ends: unknown[] = [];
   const check = () => {
@@ -66,7 +68,7 @@ export function answer(question: Question, { functions, scan, tick }: Means): An
     fail("limit_exceeded", "The types of the result are too large: ask for fewer nested columns");
   const rows: Row[] = [];
   let bytes = 0;
-  for (const row of asLines ? piecesOf(selection, check) : selection.rows()) {
+  for (const row of asLines ? piecesOf(selection, check, times) : selection.rows()) {
     if ((bytes += sizeOf(row)) > answerBytesMax)
       fail(
         "limit_exceeded",
@@ -79,8 +81,12 @@ export function answer(question: Question, { functions, scan, tick }: Means): An
 }
 
 /** A text may be far longer than its values, for each STRUCT repeats the names of its fields. */
-function* piecesOf(selection: ReturnType<typeof select>, tick: () => void): Generator<Row> {
-  const write = jsonRowWriter(selection.columns);
+function* piecesOf(
+  selection: ReturnType<typeof select>,
+  tick: () => void,
+  times?: TimeForm,
+): Generator<Row> {
+  const write = jsonRowWriter(selection.columns, times);
   let piece = "";
   for (const row of selection.rows()) {
     piece += `${piece && "\n"}${write(row)}`;

@@ -20,7 +20,7 @@ export async function* pullEvents(
   parts: ScriptParts,
   { query, views: names, text, stored }: Pull,
 ): AsyncGenerator<SqlEvent> {
-  const { rights, views, step, signal, owner } = parts;
+  const { rights, views, step, signal, owner, times } = parts;
   const { sources } = stored.catalogue;
   await parts.throttleRead();
   for (const name of names) rights.demand("read", topicOfView(name));
@@ -29,7 +29,7 @@ export async function* pullEvents(
   for (const name of names)
     if (!sources.has(name) && (await reader.appOf(name)) === null) sourceNamed(sources, name);
   using result = await reader.read(names, (tables) =>
-    reader.pulls.lines(query, tables, { signal, principal: owner.principal }),
+    reader.pulls.lines(query, tables, { signal, principal: owner.principal, times }),
   );
   const columns = result.columns.map(({ name, type, isKey }) => ({ name, type, key: isKey }));
   yield { type: "head", text, queryId: "", columns, reads: "view" };

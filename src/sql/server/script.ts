@@ -16,6 +16,7 @@ import type { Views } from "../../views/views.ts";
 import type { World } from "../../world.ts";
 import type { CatalogueChange } from "../catalogue.ts";
 import { fail, SqlError } from "../errors.ts";
+import type { TimeForm } from "../formats/json-values.ts";
 import { parseStatements, type ParsedStatement } from "../parser.ts";
 import type { ChangePlan, PullPlan } from "../plan.ts";
 import { bind } from "../plan/bind.ts";
@@ -47,6 +48,8 @@ export interface ScriptParts {
   readonly throttleRead: () => Promise<void>;
   /** The caller has gone. */
   readonly signal: AbortSignal;
+  /** In the rows of queries. */
+  readonly times?: TimeForm | undefined;
 }
 
 /** Parsing this much holds the thread for about 20 ms, or 100 ms if each character is a token. */
@@ -221,6 +224,7 @@ export class Script {
       entries,
       sequence,
       cursor: this.#request.cursor,
+      times: this.#parts.times,
       ...this.#inputs,
     };
     // The Worker goes on only when its next answer is asked for.
