@@ -2,8 +2,8 @@
 //
 //   raise the transactional fence -> set the partition's token to its epoch -> is the fence still mine? -> only then read
 //
-// Promise: after acquire() nothing of an earlier owner can be added. A commit counts whole or not at all; after one that
-// rejects, acquire() and read: the log tells which.
+// Promise: after acquire() nothing of an earlier owner can be added. A commit counts whole or not at all, and only right
+// behind what was read or committed here; after one that rejects, acquire() and read: the log tells which.
 
 import { Buffer } from "node:buffer";
 import type {
@@ -53,6 +53,8 @@ export class Changelog {
   readonly #fenceId: string;
   readonly #size = new PageSize(pageBytes);
   #fence: Fence | null = null;
+  /** Where the next commit must begin. A recovery fences nobody, so an owner would else build on lost epochs. */
+  #end = 0;
 
   constructor(client: Client, { app, shard }: Shard, topic: Topic) {
     this.#client = client;
@@ -88,6 +90,7 @@ export class Changelog {
   ): AsyncGenerator<ChangelogPage, void> {
     for (let coming = this.page(world, offset, signal); ;) {
       const page = await coming;
+      this.#end = page.nextOffset;
       if (page.isLast) return yield page;
       coming = this.page(world, page.nextOffset, signal);
       coming.catch(() => undefined);
@@ -99,17 +102,22 @@ export class Changelog {
   async commit({ rows, outputs }: Commit, signal: AbortSignal): Promise<number> {
     const { topic, partition } = this;
     const fence = this.#fence!;
+    const expectedOffset = this.#end;
     if (outputs.length === 0 && rows.length <= limits.recordsPerRequestMax) {
       const receipts = await this.#client.send(topic, rows, {
         partition,
         fence: String(fence.epoch),
+        expectedOffset,
         signal,
       });
-      return receipts.at(-1)!.offset + 1;
+      return (this.#end = receipts.at(-1)!.offset + 1);
     }
     const own = rows.map(({ key, value }) => ({ topic, partition, key, value }));
-    const receipts = await this.#client.atomically([...outputs, ...own], { fence, signal });
-    return receipts.at(-1)!.offset + 1;
+    const options = { fence, conditions: [{ topic, partition, expectedOffset }], signal };
+    const receipts = await this.#client.atomically([...outputs, ...own], options);
+    const markerOffset = receipts.at(-1)!.offset + 1;
+    this.#end = markerOffset + 1;
+    return markerOffset;
   }
 
   /** Whether a jump has taken the place of the record at this offset. Not if it is damaged: nothing can be made anew from that. */

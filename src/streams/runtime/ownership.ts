@@ -222,16 +222,11 @@ export class Ownership {
       heard,
     };
     const kept = [...own, jsonRecord(tags.end, end)];
-    const { file, over } = this.#parts;
     if ((await this.#task.mayGoOn?.()) === false) this.#task.signal.throwIfAborted();
-    // Only now: that wait may have lasted through a recovery.
-    const mayBeAhead = (signal: AbortSignal) => file.mayBeAhead(this.#changelog, signal);
-    if (await withDeadline(this.#task.world, { ms: commitMsMax, signal: over }, mayBeAhead))
-      throw new EpochRefused();
     let offset = 0;
     for (const commit of commitsOf({ rows: [...rows, ...kept], outputs }))
       offset = await this.#send(commit);
-    file.acknowledged(kept, offset);
+    this.#parts.file.acknowledged(kept, offset);
   }
 
   /** To give up on a node that hangs costs a new fence; the client would wait half a minute. */

@@ -4,7 +4,7 @@
 // file may lag the changelog, and never leads it. So there is nothing to roll back after a crash, and it may be deleted.
 
 import { rmSync, statSync } from "node:fs";
-import { hasCode, unless } from "../../jobs/client-errors.ts";
+import { hasCode } from "../../jobs/client-errors.ts";
 import { fromArray, toArray } from "../../dataflow/key-bytes.ts";
 import { restoreRow } from "../../dataflow/state.ts";
 import { SqliteStore } from "../../dataflow/store/sqlite.ts";
@@ -33,8 +33,6 @@ interface Reach {
   readonly trustMs?: number;
 }
 
-/** No partition is lost and recovered sooner. */
-const quietMsMax = 5_000;
 const writeBehind = { ms: 1_000, rows: 100_000 } as const;
 /** The check of pages holds the thread for about 5 ms a MB, and a member that is silent for 6 s loses its shards. */
 const checkedBytesMax = 128 * 1024 * 1024;
@@ -117,16 +115,6 @@ export class StateFile {
       this.discard();
       return await this.#readOn(changelog, signal);
     }
-  }
-
-  /** A recovery fences nobody, so an owner that was idle meanwhile would build on lost epochs. Costs a read after a quiet time. */
-  async mayBeAhead(changelog: Changelog, signal: AbortSignal): Promise<boolean> {
-    const reach = this.#reach.get("")!;
-    if (this.#world.now() - reach.endSeenAt < quietMsMax) return false;
-    const page = await changelog
-      .page(this.#world, reach.offset, signal)
-      .catch(unless("offset_out_of_range"));
-    return page === null || hasJumped(reach, page);
   }
 
   /** The log has taken the store's changes and these records, up to the offset. */

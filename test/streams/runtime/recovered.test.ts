@@ -7,25 +7,25 @@ import { journalFolder } from "../../../src/node/data-folder.ts";
 import { writeOrder } from "../../../src/node/recovering.ts";
 import { app } from "../../../src/streams/index.ts";
 import { startBroker } from "../../../src/testing/index.ts";
-import { systemWorld } from "../../../src/world.ts";
 import { newFolder } from "../../backup/site.ts";
 import { dealtWith, Rig, until } from "./rig.ts";
 
-const made = app("bank");
-made.stream("in").groupByKey().count().view("counts");
+const cases = ["stopped", "idle", "held", "writing"];
 
-test.each(["stopped", "idle", "held"])("a view and its %s app forget lost epochs", async (how) => {
+test.each(cases)("a view and its %s app forget lost epochs", async (how) => {
+  const made = app("bank");
+  const input = made.stream("in");
+  input.groupByKey().count().view("counts");
+  if (how === "writing") input.to("out");
   using folder = newFolder();
   const [dir, behind] = ["node", "behind"].map((name) => join(folder.path, name));
   await using rig = await Rig.start({ storage: { dir } });
   const { broker, client } = rig;
   const rows = async () =>
     ((await (await broker.fetch("/v1/views/counts")).json()) as { rows: object[] }).rows;
-  let passedMs = 0;
-  const world = { ...systemWorld, now: () => systemWorld.now() + passedMs };
   await broker.send("in", { key: "kept", value: 1 });
   const mayGoOn = mock(() => Promise.resolve(true));
-  const task = rig.run({ graph: made.graph, world, mayGoOn });
+  const task = rig.run({ graph: made.graph, mayGoOn });
   await dealtWith(task, 1);
   cpSync(journalFolder(dir), behind, { recursive: true });
   await broker.send("in", { key: "lost", value: 1 });
@@ -48,7 +48,6 @@ test.each(["stopped", "idle", "held"])("a view and its %s app forget lost epochs
   cpSync(behind, journalFolder(dir), { recursive: true });
   writeOrder(dir, { recovery: 0, alone, stay: null, othersStay: true });
   await using _ = await startBroker({ storage: { dir }, port: broker.port });
-  passedMs = 60_000;
 
   const recovered = await rows();
   hold.resolve(true);
