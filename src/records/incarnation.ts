@@ -8,3 +8,14 @@ interface Identity {
 /** Unlike the id, it is another after `restore --keep-id`, where an offset may come to mean another record. */
 export const incarnationOf = ({ topicId, restoredAt }: Identity): string =>
   restoredAt === undefined ? topicId : `${topicId}-${restoredAt}`;
+
+const topicIdChars = 36;
+
+/** Its topic was deleted or restored since. */
+export function isGone(
+  topics: { withId(id: string): Identity | null },
+  incarnation: string,
+): boolean {
+  const topic = topics.withId(incarnation.slice(0, topicIdChars));
+  return topic === null || incarnationOf(topic) !== incarnation;
+}

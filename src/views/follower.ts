@@ -8,12 +8,12 @@
 
 import type { Broker } from "../broker/broker.ts";
 import { Fault } from "../errors.ts";
-import { isJump } from "../quantities.ts";
-import { tags, trustMsOf } from "../streams/runtime/changelog-format.ts";
+import { isGone } from "../records/incarnation.ts";
+import { hasLost, tags, trustMsOf } from "../streams/runtime/changelog-format.ts";
 import { Bell } from "../streams/runtime/waiting.ts";
 import { nextTurn, pause, type World } from "../world.ts";
 import type { Copy, LoggedRecord } from "./copy.ts";
-import { hasLost, isGone, readPages, type LogPage } from "./log-pages.ts";
+import { batchEndOf, readPages, type LogPage } from "./log-pages.ts";
 import { TooNarrow } from "./rows.ts";
 
 export interface FollowerParts {
@@ -83,7 +83,7 @@ export class Follower {
   }
 
   get isDeleted(): boolean {
-    return isGone(this.#parts.broker, this.copy.incarnation);
+    return isGone(this.#parts.broker.topics, this.copy.incarnation);
   }
 
   /** By the changelog's configs as they are now. */
@@ -170,13 +170,14 @@ export class Follower {
       this.copy.sawEnd(sighting());
   }
 
-  /** The copy has rows that the log has lost. Costs a read where offsets have jumped since the page before, as behind every loss. */
+  /** The copy has rows that the log has lost. */
   async #isAhead(pages: readonly LogPage[]): Promise<boolean> {
     const { broker, topic } = this.#parts;
-    for (const { partition, endOffset } of pages) {
-      const offset = this.copy.offsets[partition] - 1;
-      const hasJumped = offset >= 0 && isJump(endOffset - (this.#logEnds[partition] ?? offset));
-      if (hasJumped && (await hasLost(broker, { topic, partition, offset }))) return true;
+    for (const { partition, endOffset: end } of pages) {
+      const last = this.copy.offsets[partition] - 1;
+      const next = () => batchEndOf(broker, { topic, partition, offset: last });
+      if (await hasLost({ last, endBefore: this.#logEnds[partition] ?? last, end }, next))
+        return true;
     }
     return false;
   }

@@ -4,10 +4,8 @@ import { catchUpWith } from "../broker/late-metadata.ts";
 import type { Broker, TopicView } from "../broker/broker.ts";
 import { granted } from "../errors.ts";
 import { limits } from "../limits.ts";
-import { isJump } from "../quantities.ts";
 import { nextOffsetAt } from "../records/batch-layout.ts";
 import { isControlAt } from "../records/control-batch.ts";
-import { incarnationOf } from "../records/incarnation.ts";
 import { openRecords } from "../records/record-iterator.ts";
 import { rotate } from "../rotation.ts";
 import type { LoggedRecord } from "./copy.ts";
@@ -29,7 +27,6 @@ export interface PagesWanted {
 }
 
 const pageBytes = 512 * 1024;
-const topicIdChars = 36;
 const searchedPagesMax = 8;
 
 /** A page for each partition. */
@@ -65,18 +62,16 @@ export async function readPages(
   }
 }
 
-/** Whether a jump has taken the place of this offset. Not if it is damaged: nothing can be made anew from that. */
-export async function hasLost(
+/** Of the first batch that reaches this offset, if there is one. */
+export async function batchEndOf(
   broker: Broker,
   place: { readonly topic: string; readonly partition: number; readonly offset: number },
-): Promise<boolean> {
+): Promise<number | undefined> {
   const wanted = { positions: [{ ...place, maxBytes: 1 }], maxBytes: 1, minBytes: 1, maxWaitMs: 0 };
   const response = granted(await broker.records.fetch(wanted));
   try {
-    const [part] = response.partitions;
-    if (!part.ok && part.code === "storage_damaged") return false;
-    const batch = granted(part).batches.at(0);
-    return batch === undefined || isJump(nextOffsetAt(batch, 0) - place.offset);
+    const batch = granted(response.partitions[0]).batches.at(0);
+    return batch && nextOffsetAt(batch, 0);
   } finally {
     response.release();
   }
@@ -105,11 +100,6 @@ export async function boundsOf(broker: Broker, topic: string) {
 export async function topicNamed(broker: Broker, name: string): Promise<TopicView | null> {
   granted(await catchUpWith(broker, [{ topic: name }]));
   return broker.topics.named(name);
-}
-
-export function isGone(broker: Broker, incarnation: string): boolean {
-  const topic = broker.topics.withId(incarnation.slice(0, topicIdChars));
-  return topic === null || incarnationOf(topic) !== incarnation;
 }
 
 function recordsIn(

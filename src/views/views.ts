@@ -12,14 +12,14 @@ import type { Broker } from "../broker/broker.ts";
 import type { Tail, TailEvent } from "./tail.ts";
 import { Fault, isDamaged, stoppingFault } from "../errors.ts";
 import { openSqlite, type Connection } from "../journal/sqlite.ts";
-import { incarnationOf } from "../records/incarnation.ts";
+import { incarnationOf, isGone } from "../records/incarnation.ts";
 import { namesOf } from "../streams/runtime/changelog-format.ts";
 import { appIn } from "../streams/runtime/view-row.ts";
 import { pause, type Timer, type World } from "../world.ts";
 import { Pulls, type PullsOptions } from "../sql/pull.ts";
 import { Copy } from "./copy.ts";
 import { Follower } from "./follower.ts";
-import { boundsOf, isGone, lastRecordOf, topicNamed } from "./log-pages.ts";
+import { boundsOf, lastRecordOf, topicNamed } from "./log-pages.ts";
 import { rowsOf, tailOf, type TailChoice } from "./queries.ts";
 import { topicOfView, type ViewTable } from "./table.ts";
 
@@ -231,7 +231,7 @@ export class Views {
     });
     despiteDisk(() => {
       for (const id of Copy.listed(this.#db)) {
-        if (!isGone(broker, id) || this.#followers.get(id)?.isUnused === false) continue;
+        if (!isGone(broker.topics, id) || this.#followers.get(id)?.isUnused === false) continue;
         this.#followers.delete(id);
         new Copy(this.#db, id).drop();
       }

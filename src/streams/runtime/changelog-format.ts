@@ -9,6 +9,7 @@
 // Promise: a null value deletes; the records up to any `e` are the whole state for its positions.
 
 import { Buffer } from "node:buffer";
+import { isJump } from "../../quantities.ts";
 import type { TopicPosition } from "./input-topic.ts";
 import type { Heard } from "./stream-time.ts";
 
@@ -64,6 +65,20 @@ export const trustMsOf = (deleteRetentionMs: string | number | undefined): numbe
   Number(deleteRetentionMs ?? defaultDeleteRetentionMs) / 2;
 
 export const defaultDeleteRetentionMs = 7 * 24 * 3_600_000;
+
+/** Whether a jump has taken the place of `last`, the last offset that a reader has applied (-1: none). Only if the log's end has
+ *  jumped, `next` is asked where the log goes on from there. Damage is no loss: the reader may have all that is left. */
+export async function hasLost(
+  { last, endBefore, end }: Record<"last" | "endBefore" | "end", number>,
+  next: () => Promise<number | undefined>,
+): Promise<boolean> {
+  try {
+    return last >= 0 && isJump(end - endBefore) && isJump(((await next()) ?? Infinity) - last);
+  } catch (error) {
+    if ((error as { code?: unknown }).code === "storage_damaged") return false;
+    throw error;
+  }
+}
 
 export function tagged(tag: number, rest: Uint8Array): Uint8Array {
   const key = Buffer.allocUnsafe(1 + rest.length);

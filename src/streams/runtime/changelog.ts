@@ -13,11 +13,10 @@ import type {
   ReadRecord,
   Topic,
 } from "../../../edge/client/client.ts";
-import { hasCode, unless } from "../../jobs/client-errors.ts";
+import { hasCode } from "../../jobs/client-errors.ts";
 import { Fault } from "../../errors.ts";
 import { limits } from "../../limits.ts";
 import { PageSize } from "../../page-size.ts";
-import { isJump } from "../../quantities.ts";
 import { CursorWriter } from "../../records/cursor.ts";
 import type { World } from "../../world.ts";
 import {
@@ -118,12 +117,6 @@ export class Changelog {
     const markerOffset = receipts.at(-1)!.offset + 1;
     this.#end = markerOffset + 1;
     return markerOffset;
-  }
-
-  /** Whether a jump has taken the place of the record at this offset. Not if it is damaged: nothing can be made anew from that. */
-  async hasLost(world: World, offset: number, signal: AbortSignal): Promise<boolean> {
-    const page = await this.page(world, offset, signal).catch(unless("storage_damaged"));
-    return page !== null && isJump((page.records.at(0)?.offset ?? Infinity) - offset);
   }
 
   async page(world: World, offset: number, signal: AbortSignal): Promise<ChangelogPage> {

@@ -11,10 +11,9 @@ import { SqliteStore } from "../../dataflow/store/sqlite.ts";
 import type { Rows } from "../../dataflow/store/store.ts";
 import { Fault, isDamaged } from "../../errors.ts";
 import { openSqlite, type Connection, type SqlValue } from "../../journal/sqlite.ts";
-import { isJump } from "../../quantities.ts";
 import { pause, type World } from "../../world.ts";
-import { tags, textOf, type ChangelogRecord, type EpochEnd } from "./changelog-format.ts";
-import type { Changelog, ChangelogPage } from "./changelog.ts";
+import { hasLost, tags, textOf, type ChangelogRecord, type EpochEnd } from "./changelog-format.ts";
+import type { Changelog } from "./changelog.ts";
 import type { ViewDefinition } from "./view-row.ts";
 
 interface Reach {
@@ -188,14 +187,14 @@ export class StateFile {
     };
     let count = 0;
     const pages = changelog.read(this.#world, reach.offset, signal);
-    for await (const page of pages) {
-      const last = reach.lastOffset ?? Math.max(0, reach.offset - 1);
-      // A jump alone is no reason: the file may be all that is left of older records that are damaged.
-      if (hasJumped(reach, page) && (await changelog.hasLost(this.#world, last, signal))) {
+    for await (const { records, nextOffset, highWatermark, isLast } of pages) {
+      const last = reach.lastOffset ?? reach.offset - 1;
+      const endBefore = Math.max(reach.offset, reach.highWatermark ?? 0);
+      const next = async () => (await changelog.page(this.#world, last, signal)).records[0]?.offset;
+      if (await hasLost({ last, endBefore, end: highWatermark }, next)) {
         this.discard();
         return await this.#readOn(changelog, signal);
       }
-      const { records, nextOffset, highWatermark, isLast } = page;
       for (const { key, value } of records) {
         if (key[0] === tags.state) restoreRow(this.#store, { key: key.subarray(1), value });
         else if (key[0] !== tags.view) this.#own.set(fromArray(key), value ?? undefined);
@@ -215,10 +214,6 @@ export class StateFile {
     return count;
   }
 }
-
-/** Since the log's end was last told, as behind every loss: the file may have rows that the log has not. */
-const hasJumped = ({ offset, highWatermark = 0 }: Reach, page: ChangelogPage): boolean =>
-  offset > 0 && isJump(page.highWatermark - Math.max(offset, highWatermark));
 
 function connect(path: string): Connection {
   const db = openSqlite(path, "rw");

@@ -120,10 +120,13 @@ for (const hasOutputs of [false, true]) {
       await dealtWith(former, 20);
       return await send();
     };
-    await dealtWith(rig.run({ graph, network, folder: "b" }), 0);
+    const next = rig.run({ graph, network, folder: "b" });
+    await dealtWith(next, 0);
     await books.check({ hasOutputs });
     await former.done;
     expect(former.reports.at(-1)?.records).toBe(20);
+    // The fences alone have seen to it.
+    expect([...former.lines, ...next.lines].join()).not.toContain("expected_offset_mismatch");
   });
 }
 
