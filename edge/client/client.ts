@@ -253,7 +253,7 @@ export class Client {
   ask({
     body,
     ...ask
-  }: Omit<Ask, "body" | "headers"> & { readonly body: object }): Promise<unknown> {
+  }: Omit<Ask, "body" | "headers"> & { readonly body?: object }): Promise<unknown> {
     return this.#transport.json(ask, body);
   }
 

@@ -63,7 +63,15 @@ export const appShapes = {
     items: listOf(answer({ shard: integer, time: integer, level: text, message: text })),
   }),
   ViewList: answer({
-    items: listOf(answer({ name: { ...text, description: "In lower case" }, app: text })),
+    items: listOf(
+      answer({
+        name: { ...text, description: "In lower case" },
+        app: {
+          type: ["string", "null"],
+          description: "null: the topic view.NAME cannot be read now",
+        },
+      }),
+    ),
     next: { type: ["string", "null"] },
   }),
   ViewRows: answer({

@@ -110,16 +110,21 @@ async function listViews(call: RouteContext<typeof listFields>): Promise<HttpAns
     internal: false,
   };
   const page = call.services.broker.topics.list({ ...wanted, shows: call.shows });
-  const claims = await Promise.all(
-    page.items.map(async ({ name }) => ({
-      name: nameOf(name),
-      app: await (await viewsOf(call)).appOf(nameOf(name)),
-    })),
-  );
-  return call.json(200, {
-    items: claims.filter(({ app }) => app !== null),
-    next: page.next && nameOf(page.next),
-  });
+  const items = await Promise.all(page.items.map(({ name }) => listed(call, name)));
+  return call.json(200, { items: items.flat(), next: page.next && nameOf(page.next) });
+}
+
+/** Nothing for a topic that no app has claimed. One that cannot be read must not hide the others. */
+async function listed(call: RouteContext, topic: string): Promise<object[]> {
+  const [name, views] = [nameOf(topic), await viewsOf(call)];
+  if (call.services.broker.records.isOffline(topic, 0)) return [{ name, app: null }];
+  try {
+    const app = await views.appOf(name);
+    return app === null ? [] : [{ name, app }];
+  } catch (error) {
+    if (!(error instanceof Fault)) throw error;
+    return [{ name, app: null }];
+  }
 }
 
 async function readView(call: RouteContext<typeof readFields>): Promise<HttpAnswer> {

@@ -4,9 +4,8 @@
 
 import type { Client } from "../../../edge/client/client.ts";
 import { unless } from "../../jobs/client-errors.ts";
-import { viewTopicPrefix } from "../../views/table.ts";
+import { topicOfView } from "../../views/table.ts";
 import { namesOf } from "./changelog-format.ts";
-import { claimOf } from "./view-row.ts";
 
 /** Resolves with the topics that were deleted. Rejects with RivuletError. */
 export async function resetApp(client: Client, app: string): Promise<string[]> {
@@ -17,11 +16,7 @@ export async function resetApp(client: Client, app: string): Promise<string[]> {
   // Ends a transaction that its last owner left open.
   for (let shard = 0; shard < (changelog?.partitions ?? 0); shard++)
     await client.raiseFence(names.fence(shard));
-  const topics: string[] = [];
-  for await (const { name } of client.admin.listTopics({ prefix: viewTopicPrefix })) {
-    const claim = await claimOf(client, name).catch(unless("topic_authorization_failed"));
-    if (claim?.app === app) topics.push(name);
-  }
+  const topics = await viewTopicsOf(client, app);
   for await (const { name } of client.admin.listTopics({ prefix: names.repartition("") }))
     topics.push(name);
   if (changelog !== null) topics.push(changelog.name);
@@ -32,4 +27,18 @@ export async function resetApp(client: Client, app: string): Promise<string[]> {
   }
   for (const topic of topics) await client.admin.deleteTopic(topic);
   return topics;
+}
+
+async function viewTopicsOf(client: Client, app: string): Promise<string[]> {
+  const topics = new Set<string>();
+  for (let query = ""; ;) {
+    const page = await client.ask({ method: "GET", path: `/v1/views${query}`, repeatable: true });
+    const { items, next } = page as {
+      items: { name: string; app: unknown }[];
+      next: string | null;
+    };
+    for (const view of items) if (view.app === app) topics.add(topicOfView(view.name));
+    if (next === null) return [...topics];
+    query = `?after=${next}`;
+  }
 }

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { chromium } from "playwright-core";
 import { connect } from "../../../edge/client/client.ts";
 import { Steps } from "../../../edge/server/steps.ts";
+import { Fault } from "../../../src/errors.ts";
 import { app, type App } from "../../../src/streams/index.ts";
 import { resetApp } from "../../../src/streams/runtime/reset.ts";
 import { viewRecord } from "../../../src/streams/runtime/view-row.ts";
@@ -12,6 +13,7 @@ import { readViewRecord } from "../../../src/views/copy.ts";
 import { startCluster } from "../../../src/testing/index.ts";
 import { ViewRows } from "../../../src/views/rows.ts";
 import { RowTail } from "../../../src/views/tail.ts";
+import { Views } from "../../../src/views/views.ts";
 import { chromiumPath } from "../../console/browser/visit.ts";
 import { startSecureNode } from "../../security/secure-node.ts";
 import { Stream } from "../../world/random.ts";
@@ -306,3 +308,21 @@ test.skipIf(chromiumPath === null)(
   },
   60_000,
 );
+
+test("a view that cannot be read keeps no other from the list, nor from a reset", async () => {
+  await using rig = await Rig.start();
+  for (const name of ["away", "bank"])
+    await rig.broker.send(`view.${name}`, { value: { app: name } });
+  using _ = spyOn(Views.prototype, "appOf").mockImplementation((name) =>
+    name === "away"
+      ? Promise.reject(new Fault("not_leader_or_follower", ""))
+      : Promise.resolve(name),
+  );
+  const client = connect(rig.broker.url, {
+    retryMsMax: 0,
+    fetch: (url, init) =>
+      url.includes("view.away") ? Promise.reject(new TypeError("No leader")) : fetch(url, init),
+  });
+  expect(await get(rig.broker.url, "")).toMatchObject({ items: [{ app: null }, { app: "bank" }] });
+  expect(await resetApp(client, "bank")).toEqual(["view.bank"]);
+});
