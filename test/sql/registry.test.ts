@@ -57,3 +57,20 @@ test("ALTER does not tie a stream to a version that it cannot write by", async (
   await add("A { int32 a = 1; int32 b = 2; }");
   await sandbox.run(`${alter}; INSERT INTO s VALUES (1, 2)`);
 });
+
+test("two columns or fields are never written to one field of a registered schema", async () => {
+  const sandbox = new Sandbox();
+  const theirs =
+    "CREATE OR REPLACE STREAM theirs WITH (value_format='AVRO') AS SELECT customer, total AS `id`";
+  await sandbox.run(`${orders} ${theirs} FROM orders;
+    CREATE STREAM s WITH (kafka_topic='THEIRS', value_format='AVRO', value_schema_id=1);
+    ALTER STREAM s ADD COLUMN id INT`);
+  const insert = () => sandbox.run("INSERT INTO s (`id`) VALUES (7)").then(() => "written", String);
+  expect(await insert()).toContain("no field for ID");
+  await sandbox.run(`${theirs}, 1 AS id, STRUCT(\`a\` := 1) AS n FROM orders`);
+  expect(await insert()).toBe("written");
+  await sandbox.run("ALTER STREAM s ADD COLUMN n STRUCT<`a` INT, a INT>");
+  expect(await sandbox.run("INSERT INTO s (n) VALUES (STRUCT(`a` := 1))").catch(String)).toContain(
+    "no field A",
+  );
+});

@@ -102,14 +102,18 @@ export interface Member {
   readonly isRequired?: boolean;
 }
 
-/** A column is written to the member of its name, or of its name in another case. One that has no member is an error. */
+/** A column is written to the member of its name, or of its name in another case. */
+export function placesAmong(members: readonly { name: string }[]) {
+  const places = new Map(members.map(({ name }, at) => [name.toUpperCase(), at]));
+  for (const [at, { name }] of members.entries()) places.set(name, at);
+  return (name: string) => places.get(name) ?? places.get(name.replaceAll(".", "_"));
+}
+
+/** To write a column that has no member to itself is an error. */
 export function structShape(members: readonly Member[]): Shape {
   const fields = members.flatMap(({ name, shape: { type } }) => (type ? [{ name, type }] : []));
   const changed = members.filter(({ shape }) => shape.toPlain !== undefined);
-  const places = new Map([
-    ...members.map(({ name }, at) => [name.toUpperCase(), at] as const),
-    ...members.map(({ name }, at) => [name, at] as const),
-  ]);
+  const placeOf = placesAmong(members);
   const read = (json: Record<string, unknown>) => {
     for (const { name, shape } of changed)
       if (Object.hasOwn(json, name)) json[name] = toPlain(shape, json[name]);
@@ -122,8 +126,10 @@ export function structShape(members: readonly Member[]): Shape {
     fromPlain(json: object) {
       const values: unknown[] = [];
       for (const [name, value] of Object.entries(json)) {
-        const at = places.get(name) ?? places.get(name.replaceAll(".", "_"));
-        values[at ?? fail("invalid_value", `The registered schema has no field ${name}`)] = value;
+        const at = placeOf(name);
+        if (at === undefined || at in values)
+          fail("invalid_value", `The registered schema has no field ${name}`);
+        values[at] = value;
       }
       return objectFrom(members.map(({ name, shape }, at) => [name, fromPlain(shape, values[at])]));
     },

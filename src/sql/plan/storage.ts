@@ -16,6 +16,7 @@ import {
   schemaToRegister,
   type FormatSpec,
 } from "../formats/format.ts";
+import { placesAmong } from "../formats/shape.ts";
 import { parseExpression } from "../parser.ts";
 import type { NewTopic, Planning, TopicFacts } from "../plan.ts";
 import { printName } from "../printer.ts";
@@ -137,7 +138,7 @@ export async function withGrownSchema(source: Stored, context: Planning): Promis
   const latest = await latestSchema(name, "VALUE", context);
   if (latest === undefined || latest.source.type !== format.schema?.source.type) return source;
   // Throws for one that gives no columns: once stored, it would fail every INSERT and ALTER.
-  inferColumns(latest.source, { ...format, isKey: false });
+  inferColumns(latest.source, { ...format, isKey: false, keepsCase: true });
   const valueFormat = { ...format, schema: { id: latest.id!, source: latest.source } };
   return { ...source, topic: { ...source.topic, valueFormat } };
 }
@@ -153,15 +154,12 @@ export async function withSchemaToWrite(source: Stored, context: Planning): Prom
   );
 }
 
-/** Names match as in structShape(). */
 function columnWithoutField(source: Stored): Column | undefined {
   const spec = specOf(source, "VALUE");
   if (spec.schema === undefined || isBare(spec)) return undefined;
   const fields = inferColumns(spec.schema.source, { ...spec, keepsCase: true });
-  const names = new Set(fields.flatMap(({ name }) => [name, name.toUpperCase()]));
-  return source.values.find(
-    ({ name }) => !names.has(name) && !names.has(name.replaceAll(".", "_")),
-  );
+  const [placeOf, free] = [placesAmong(fields), new Set(fields.keys())];
+  return source.values.find(({ name }) => !free.delete(placeOf(name) ?? -1));
 }
 
 /** What a source's part is to have in the registry, if anything. */
