@@ -19,6 +19,7 @@ import { lastStepsOf, sourcesOf, stepsOf, type Environment, type Step } from "./
 import type { Stored } from "./plan/storage.ts";
 import { layoutOf } from "./plan/view-layout.ts";
 import { sameType, type Row, type SqlType } from "./types.ts";
+import { canonical } from "./values.ts";
 import { isVolatile, nodesOf } from "./walk.ts";
 
 export type { Environment };
@@ -187,6 +188,11 @@ export function transientGraph(
   });
   const evaluate = rowOf(expressionsOf(outputs), step, wiring);
   const [keyText, rowText] = [jsonRowWriter(step.key), jsonRowWriter(outputs, times)];
+  // Behind its parts a key may have marks, by which joinSide() keeps rows with a NULL apart.
+  const keyOf = ({ key, window }: Change<Row>): string =>
+    keyText(step.key.map(({ type }, at) => canonical((key as Row)[at], type))) +
+    (key as string[]).slice(step.key.length).join() +
+    (window ? `@${window.start}/${window.end}` : "");
   const rows = mapValues(flowOf(step, { ...wiring, refiltered: volatileStepsOf(step) }), evaluate);
   const isTable = step.yields === "table";
   const places = outputs.map((output) =>
@@ -208,10 +214,7 @@ export function transientGraph(
   sink(shown, {
     topic: "",
     encode: (change) => ({
-      key: isTable
-        ? keyText(change.key as Row) +
-          (change.window ? `@${change.window.start}/${change.window.end}` : "")
-        : null,
+      key: isTable ? keyOf(change) : null,
       value: rowText(change.after ?? remnantOf(change)),
       headers: change.after === undefined ? deletedMark : undefined,
     }),

@@ -586,3 +586,15 @@ test.each([
     await sandbox.write([record("payments", 1, { paid: 1 }, day * 86_400_000)]);
   expect(sandbox.views.get("OUT")?.size).toBe(count);
 });
+
+test("a push query has a key for each row: two for the NULL groups of a FULL JOIN, one for both zeros", async () => {
+  const sandbox = await shopWith(`
+    CREATE TABLE d (k DOUBLE PRIMARY KEY, n INT) WITH (kafka_topic='d', format='JSON', partitions=1);`);
+  const groups = await sandbox.push(`WITH g AS (SELECT paid FROM payments GROUP BY paid)
+    SELECT * FROM g a FULL JOIN g b ON a.paid = b.paid EMIT CHANGES`);
+  const zeros = await sandbox.push("SELECT * FROM d EMIT CHANGES");
+  await sandbox.run(
+    "INSERT INTO payments VALUES (1, NULL); INSERT INTO d VALUES (0E0, 1), (-0E0, 2)",
+  );
+  expect([groups, zeros].map((all) => new Set(all.map(({ key }) => key)).size)).toEqual([2, 1]);
+});
