@@ -10,7 +10,7 @@ import { fail } from "./errors.ts";
 import { builtIn } from "./functions/catalogue.ts";
 import type { Definition, Overload, Site } from "./functions/definition.ts";
 import { chooseOverload, type Argument } from "./functions/overload.ts";
-import { comparison, like, logical, membership } from "./predicates.ts";
+import { between, comparison, like, logical, membership } from "./predicates.ts";
 import { printExpression } from "./printer.ts";
 import { derived, Program, type Code } from "./program.ts";
 import { unitMs } from "./query-grammar.ts";
@@ -72,7 +72,7 @@ export class Generator {
     let code = this.#known.get(node);
     if (code === undefined)
       this.#known.set(node, (code = this.#reference(node) ?? this.#computed(node)));
-    // Each level may double both: BETWEEN and CASE repeat their operand, and STRUCT(a := x, b := x) the type of x.
+    // Each use of an alias repeats its code, and STRUCT(a := x, b := x) doubles the type of x.
     if (
       code.text.length > codeLengthMax ||
       (code.type !== null && partsIn(code.type) > typePartsMax)
@@ -175,10 +175,7 @@ export class Generator {
       case "comparison":
         return comparison(this, node.operator, [node.left, node.right]);
       case "between":
-        return logical(this, "AND", [
-          comparison(this, ">=", [node.operand, node.low]),
-          comparison(this, "<=", [node.operand, node.high]),
-        ]);
+        return this.#sharing(node.operand, () => between(this, node));
       case "logical":
         return logical(
           this,
@@ -198,7 +195,7 @@ export class Generator {
       case "like":
         return like(this, node);
       case "case":
-        return this.#case(node);
+        return this.#sharing(node.operand, () => this.#case(node));
       case "cast":
         return this.program.guarded(this.cast(this.#part(node.operand), resolveType(node.type)));
       case "array":
@@ -238,6 +235,16 @@ export class Generator {
     const code = this.program.guarded(this.code(node));
     this.#nullEndsCall = before;
     return code;
+  }
+
+  /** The operand is computed once, however often `make` uses it: it may be RANDOM(). */
+  #sharing(operand: Expression | undefined, make: () => Code): Code {
+    if (operand === undefined) return make();
+    const [code, text] = [this.code(operand), this.program.variable()];
+    this.#known.set(operand, { ...code, text });
+    const made = make();
+    this.#known.set(operand, code);
+    return { ...made, text: `(${text} = ${code.text}, ${made.text})` };
   }
 
   #strict(operands: readonly Code[], type: SqlType, body: (...names: string[]) => string): Code {

@@ -51,6 +51,12 @@ export function comparison(
   return derived(text, BOOLEAN, compared);
 }
 
+export const between = (generator: Generator, node: Expression & { kind: "between" }): Code =>
+  logical(generator, "AND", [
+    comparison(generator, ">=", [node.operand, node.low]),
+    comparison(generator, "<=", [node.operand, node.high]),
+  ]);
+
 /** ROWTIME > '2020-01-01': beside a column of the system that counts milliseconds, a text is a time. */
 function timeText(generator: Generator, node: Expression, other: Expression): Code | undefined {
   const isTime =

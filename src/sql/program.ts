@@ -89,14 +89,15 @@ export class Program {
     return { text: `${charge}(${code.text})`, type: code.type, mayThrow: true };
   }
 
-  /** A function that gives the codes' values, as an array or the first alone. It never throws. */
+  /** A function that gives the codes' values, as an array or the first alone. It runs a code once, and never throws. */
   finish(codes: readonly Code[], shape: "array" | "value"): (row: Row) => Value {
-    const results = codes.map(() => this.variable());
+    const names = new Map(codes.map((code) => [code, this.variable()]));
+    const results = codes.map((code) => names.get(code));
     const [report, state] = [this.bind(this.#report), this.bind(this.#row)];
-    const steps = codes.map(({ text, mayThrow }, at) =>
+    const steps = [...names].map(([{ text, mayThrow }, name]) =>
       mayThrow
-        ? `try { ${results[at]} = ${text}; } catch (thrown) { ${results[at]} = ${report}(thrown); }`
-        : `${results[at]} = ${text};`,
+        ? `try { ${name} = ${text}; } catch (thrown) { ${name} = ${report}(thrown); }`
+        : `${name} = ${text};`,
     );
     const variables = Array.from({ length: this.#variables }, (_none, at) => `let v${at};`);
     const source = `"use strict";

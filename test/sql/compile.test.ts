@@ -116,10 +116,10 @@ test("no name or literal becomes JavaScript", () => {
   expect(outcomeOf(`TRANSFORM(ARRAY[1], \`${hostile}\` => \`${hostile}\`)`)).toBe("[1]");
 });
 
-test("an expression that doubles at each level is refused", () => {
+test("nested CASEs do not double, and a type that does is refused", () => {
   let text = "no_int";
   for (let depth = 0; depth < 22; depth++) text = `CASE ${text} WHEN 1 THEN 1 WHEN 2 THEN 2 END`;
-  expect(outcomeOf(text)).toBe("limit_exceeded");
+  expect(outcomeOf(text)).toBe("null");
   text = "ARRAY[1]";
   for (let depth = 0; depth < 30; depth++) text = `TRANSFORM(${text}, x => STRUCT(a := x, b := x))`;
   expect(outcomeOf(text)).toBe("limit_exceeded");
@@ -179,4 +179,12 @@ test("a value of INSERT is widened, and never rounded", () => {
   expect(() => inserted("1.25", "DECIMAL(3, 1)")).toThrow("without rounding");
   expect(() => inserted("'1'", "INT")).toThrow("Expected type INTEGER");
   expect(() => inserted("1 / 0", "INT")).toThrow("Division by zero");
+});
+
+test.each([
+  "RANDOM() BETWEEN 0 AND 0.5",
+  "CASE RANDOM() WHEN 0.75 THEN FALSE WHEN 0.25 THEN TRUE END",
+])("%s draws once", (text) => {
+  const draws = [0.25, 0.75];
+  expect(outcomeOf(text, { clock: { now: () => 0, random: () => draws.shift()! } })).toBe("true");
 });

@@ -119,6 +119,13 @@ describe("a pull query", () => {
     ).toEqual(["O_ID BIGINT", "NAME STRING", "KSQL_COL_0 DECIMAL(17, 2)", "K INTEGER"]);
   });
 
+  test("orders by the very values that it shows", async () => {
+    const drawn = (await ask("SELECT UUID() u FROM many WHERE id < 30 ORDER BY u")).rows.map(
+      String,
+    );
+    expect(drawn).toEqual(drawn.toSorted());
+  });
+
   test("tells why a value is null", async () => {
     expect(await ask("SELECT 1 / (id - 1) FROM orders WHERE id = 1")).toMatchObject({
       rows: [[null]],
@@ -127,6 +134,10 @@ describe("a pull query", () => {
   });
 
   test.each([
+    [
+      "SELECT 1 FROM wide a JOIN wide b ON EXISTS (SELECT 1 FROM wide WHERE id = c.id), wide c",
+      "unknown_column",
+    ],
     ["SELECT * FROM sqlite_master", "unknown_source"],
     ["SELECT `_row` FROM orders", "unknown_column"],
     ["SELECT load_extension('x') FROM orders", "unknown_function"],

@@ -1,7 +1,6 @@
 // Which queries and conditions may be compiled and run on the node's thread.
 //
-// Promise: a part counts as often as the compiler writes it out. Each level of BETWEEN doubles its operand, and each use of an
-// alias repeats its expression: 1 KB of SQL has become hundreds of megabytes of JavaScript.
+// Promise: a part counts as often as its value is worked through: the operand of BETWEEN twice, and an alias at each use.
 
 import type { ViewColumn } from "../../views/table.ts";
 import type { Expression, Query, SelectItem } from "../syntax.ts";

@@ -5,12 +5,9 @@ import { castOf } from "../cast.ts";
 import { valueOfCell } from "../cells.ts";
 import { comparedType } from "../coerce.ts";
 import { compile, compileCondition, type Scope } from "../compile.ts";
-import { fail } from "../errors.ts";
-import { printExpression } from "../printer.ts";
 import type { Expression, Join } from "../syntax.ts";
 import type { Row, Value } from "../types.ts";
 import { identityOf } from "../values.ts";
-import { nodesOf } from "../walk.ts";
 import { boundOf, restrictionsOf, type Restriction } from "./bounds.ts";
 import type { Frame, Input } from "./frame.ts";
 import { indexesOf, type Scan } from "./scan.ts";
@@ -34,19 +31,13 @@ const once: Steps = () => [null];
 /** The rows that pass ON and WHERE. To be called when all other expressions of the SELECT have their slots. */
 export function rowsOf(from: From): Steps {
   const { frame, scope, joins, where } = from;
-  for (const [at, { on }] of joins.entries())
-    for (const node of on === undefined ? [] : nodesOf(on))
-      if (
-        node.kind === "column" &&
-        frame.inputs.slice(at + 2).includes(frame.find(node)?.input as Input)
-      )
-        fail(
-          "unknown_column",
-          `ON cannot use ${printExpression(node)}: its source is joined later`,
-        );
-  const conditions = joins.map(({ on }) =>
-    on === undefined ? () => true : compileCondition(on, scope),
-  );
+  const conditions = joins.map(({ on }, at) => {
+    // Neither ON nor a subquery in it sees what is joined later.
+    const later = frame.inputs.splice(at + 2);
+    const matches = on && compileCondition(on, scope);
+    frame.inputs.push(...later);
+    return matches;
+  });
   const passes = where === undefined ? () => true : compileCondition(where, scope);
   let steps = once;
   for (const [at, input] of frame.inputs.entries()) {
