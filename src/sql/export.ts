@@ -12,10 +12,8 @@ import { isBare } from "./formats/format.ts";
 import type { Stored } from "./plan/storage.ts";
 import type { Column, SqlType } from "./types.ts";
 
-const exportTargets = ["flink", "risingwave"] as const;
-
 export interface ExportOptions {
-  readonly to: (typeof exportTargets)[number];
+  readonly to: "flink" | "risingwave";
   /** HOST:PORT of the Kafka door. */
   readonly kafka: string;
   /** The URL of the schema registry. */

@@ -9,6 +9,7 @@ import type {
   Expression,
   FieldSyntax,
   Join,
+  Literal,
   Ordering,
   Properties,
   Query,
@@ -414,21 +415,7 @@ export function printExpression(e: Expression): string {
   }
 }
 
-type Leaf = Extract<
-  Expression,
-  {
-    kind:
-      | "null"
-      | "boolean"
-      | "string"
-      | "integer"
-      | "decimal"
-      | "double"
-      | "column"
-      | "parameter"
-      | "unit";
-  }
->;
+type Leaf = Literal | Extract<Expression, { kind: "column" | "parameter" | "unit" }>;
 
 function leaf(e: Leaf): string {
   switch (e.kind) {

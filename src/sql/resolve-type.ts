@@ -1,7 +1,7 @@
 // From a type as it was written to the type that it names.
 
 import { fail } from "./errors.ts";
-import type { TypeSyntax } from "./syntax.ts";
+import type { FieldSyntax, TypeSyntax } from "./syntax.ts";
 import { arrayOf, decimal, mapOf, structOf, type SimpleKind, type SqlType } from "./types.ts";
 
 const kinds: Readonly<Record<string, SimpleKind>> = {
@@ -23,26 +23,25 @@ export const simpleTypes: ReadonlyMap<string, SqlType> = new Map(
   Object.entries(kinds).map(([name, kind]) => [name, { kind }]),
 );
 
-/** What CREATE TYPE made under a name. */
-export type NamedTypes = (name: string) => SqlType | undefined;
-
-/** Throws SqlError (invalid_type). */
-export function resolveType(syntax: TypeSyntax, named?: NamedTypes): SqlType {
-  const resolve = (part: TypeSyntax) => resolveType(part, named);
+/** Of what bind() has put the types of CREATE TYPE into. Throws SqlError (invalid_type). */
+export function resolveType(syntax: TypeSyntax): SqlType {
   switch (syntax.kind) {
     case "decimal":
       return decimal(syntax.precision, syntax.scale);
     case "array":
-      return arrayOf(resolve(syntax.item));
+      return arrayOf(resolveType(syntax.item));
     case "map":
-      return mapOf(resolve(syntax.key), resolve(syntax.value));
+      return mapOf(resolveType(syntax.key), resolveType(syntax.value));
     case "struct":
-      return structOf(syntax.fields.map(({ name, type }) => ({ name, type: resolve(type) })));
+      return structOf(syntax.fields.map(resolveColumn));
     default:
       return (
         simpleTypes.get(syntax.name.toUpperCase()) ??
-        named?.(syntax.name) ??
         fail("invalid_type", `Cannot resolve unknown type: ${syntax.name}`)
       );
   }
+}
+
+export function resolveColumn({ name, type }: FieldSyntax) {
+  return { name, type: resolveType(type) };
 }

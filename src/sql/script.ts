@@ -12,12 +12,13 @@ import { sourceNamed, type Source } from "./catalogue.ts";
 import { constantOf } from "./compile.ts";
 import { fail, SqlError } from "./errors.ts";
 import { parseStatements } from "./parser.ts";
+import { bind } from "./plan/bind.ts";
 import { columnsText } from "./plan/describe-steps.ts";
 import { RecordCodec } from "./plan/records.ts";
 import { rowColumnsOf } from "./plan/select.ts";
 import type { Stored } from "./plan/storage.ts";
 import { printName } from "./printer.ts";
-import { resolveType } from "./resolve-type.ts";
+import { resolveColumn } from "./resolve-type.ts";
 import type { Environment } from "./run.ts";
 import { Sandbox } from "./sandbox.ts";
 import type { Statement } from "./syntax.ts";
@@ -188,12 +189,9 @@ class Test {
     const { sources, types } = this.#sandbox.catalogue;
     const source = sourceNamed(sources, name);
     const wanted = (roles: readonly string[]): Column[] =>
-      columns
+      bind(columns, { parameters: [], types })
         .filter(({ role }) => roles.includes(role))
-        .map((each) => ({
-          name: each.name,
-          type: resolveType(each.type, (type) => types.get(type)),
-        }));
+        .map(resolveColumn);
     const facts = factsOf(source);
     const checks: [what: string, wanted: unknown, found: unknown][] = [["kind", kind, source.kind]];
     if (columns.length > 0)

@@ -11,13 +11,13 @@ import {
   type RecordFormat,
   type Source,
 } from "../catalogue.ts";
-import { resolveType } from "../resolve-type.ts";
+import { resolveColumn } from "../resolve-type.ts";
 import { fail } from "../errors.ts";
 import { formatTraits, inferColumns } from "../formats/format.ts";
 import type { ChangePlan, Planning } from "../plan.ts";
 import { printName } from "../printer.ts";
 import { unitMs } from "../query-grammar.ts";
-import type { AlterSource, ColumnSyntax, CreateSource, FieldSyntax, TimeUnit } from "../syntax.ts";
+import type { AlterSource, ColumnSyntax, CreateSource, TimeUnit } from "../syntax.ts";
 import { arrayOf, BYTES, sameType, STRING, structOf, typeText, type Column } from "../types.ts";
 import { change, putQuery, putSource, titleOf } from "./change.ts";
 import { invalid, readProperties, setting, type With } from "./properties.ts";
@@ -112,7 +112,7 @@ async function partOf(
   const format = formatOf(part, given, { source: statement.name, fallback: name && { name } });
   const columns = (
     isKey ? keysOf(statement) : statement.columns.filter(({ role }) => role === "value")
-  ).map(columnOf);
+  ).map(resolveColumn);
   const id = given[`${part}_SCHEMA_ID`];
   if (id !== undefined) {
     if (columns.length > 0)
@@ -137,8 +137,6 @@ async function partOf(
   };
 }
 
-const columnOf = ({ name, type }: FieldSyntax): Column => ({ name, type: resolveType(type) });
-
 function keysOf({ source, columns }: CreateSource): ColumnSyntax[] {
   const [right, wrong] = source === "table" ? ["primary key", "key"] : ["key", "primary key"];
   const misnamed = columns.find(({ role }) => role === wrong);
@@ -161,7 +159,7 @@ function headersOf(columns: readonly ColumnSyntax[]): HeaderColumn[] {
   const headers = columns
     .filter(({ role }) => role === "headers" || role === "header")
     .map((each): HeaderColumn => ({
-      ...columnOf(each),
+      ...resolveColumn(each),
       ...(each.header && { header: each.header }),
     }));
   for (const [at, { name, type, header }] of headers.entries()) {
@@ -258,7 +256,7 @@ export async function alterSource(
       `${printName(name)} is made by a query: add columns with CREATE OR REPLACE .. AS SELECT`,
     );
   const text = `${old.text.replace(/;?$/, ";")}\n${context.text}`;
-  const values = [...old.values, ...add.map(columnOf)];
+  const values = [...old.values, ...add.map(resolveColumn)];
   const source = await withGrownSchema({ ...old, topic: old.topic, text, values }, context);
   checkColumns(source);
   checkStorage(source);
