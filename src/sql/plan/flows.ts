@@ -188,36 +188,22 @@ function aggregatorOf(
   { dropsEmpty }: { dropsEmpty: boolean },
 ): Aggregator<Row, Row> {
   const countOf = (total: Row): number => total[functions.length] as number;
+  const totalOf = (count: number, stateOf: (of: Aggregate, at: number) => Value): Row => {
+    const states = functions.map(stateOf);
+    states.push(count);
+    return states;
+  };
   return {
-    init: () =>
-      counted(
-        functions.map(({ init }) => init()),
-        0,
-      ),
-    add: (total, row) =>
-      counted(
-        functions.map(({ add }, at) => add(total[at], row)),
-        countOf(total) + 1,
-      ),
+    init: () => totalOf(0, ({ init }) => init()),
+    add: (total, row) => totalOf(countOf(total) + 1, ({ add }, at) => add(total[at], row)),
     remove: (total, row) =>
       dropsEmpty && countOf(total) === 1
         ? undefined
-        : counted(
-            functions.map(({ remove }, at) => remove!(total[at], row)),
-            countOf(total) - 1,
-          ),
+        : totalOf(countOf(total) - 1, ({ remove }, at) => remove!(total[at], row)),
     merge: (one, other) =>
-      counted(
-        functions.map(({ merge }, at) => merge(one[at], other[at])),
-        countOf(one) + countOf(other),
-      ),
+      totalOf(countOf(one) + countOf(other), ({ merge }, at) => merge(one[at], other[at])),
   };
 }
-
-const counted = (states: Value[], count: number): Row => {
-  states.push(count);
-  return states;
-};
 
 function windowsOf(windows: NonNullable<Aggregation["windows"]>): Windows {
   const { graceMs } = windows;
