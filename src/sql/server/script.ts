@@ -13,7 +13,7 @@ import type { Broker } from "../../broker/broker.ts";
 import { Fault } from "../../errors.ts";
 import type { Jobs } from "../../jobs/job.ts";
 import type { Views } from "../../views/views.ts";
-import type { World } from "../../world.ts";
+import { within, type World } from "../../world.ts";
 import type { CatalogueChange } from "../catalogue.ts";
 import { fail, SqlError } from "../errors.ts";
 import type { TimeForm } from "../formats/json-values.ts";
@@ -59,6 +59,8 @@ const boundCharsMax = 128 * 1024;
 /** After parsing more than this, other requests get a turn. */
 const longChars = 8 * 1024;
 const conflictsMax = 20;
+const turnWaitMsMax = 20_000;
+const lastTurns = new WeakMap<Jobs, Promise<void>>();
 const sourceKinds = { streams: "stream", tables: "table", views: "view" } as const;
 
 type Kinds = readonly Statement["kind"][];
@@ -123,12 +125,13 @@ export class Script {
       await this.#parts.confirmCaller();
     while (this.#at < this.statements.length && !signal.aborted) {
       if (this.#at > 0 || this.#request.sql.length > longChars) await step();
-      this.#stored = await StoredCatalogue.read(jobs);
       const { statement, text } = this.statements[this.#at];
+      using turn = this.#conflicts > 0 && needsWorker(statement) ? await turnAt(this.#parts) : null;
+      this.#stored = await StoredCatalogue.read(jobs);
       demandToName(rights, statement, this.#stored.catalogue);
       const viewQuery = this.#viewQueryOf(statement);
       if (viewQuery === null && needsWorker(statement)) {
-        yield* this.#inWorker();
+        yield* this.#inWorker(turn);
         continue;
       }
       if (viewQuery !== null) {
@@ -214,7 +217,7 @@ export class Script {
       : null;
   }
 
-  async *#inWorker(): AsyncGenerator<SqlEvent> {
+  async *#inWorker(turn: Disposable | null): AsyncGenerator<SqlEvent> {
     const { jobs, owner, rights, signal } = this.#parts;
     const { catalogue, sequence } = this.#stored;
     const { statements, entries } = excerptFor(this.statements.slice(this.#at), catalogue);
@@ -239,6 +242,7 @@ export class Script {
       if (answer.type === "planned") await this.#allow(answer.plan);
       else if (answer.type === "prepared") {
         if (!(await this.#commit(answer.plan.changes))) return;
+        turn?.[Symbol.dispose]();
         const notes = await this.#startsOf(answer.plan);
         done = answer.done && { ...answer.done, message: `${answer.done.message}${notes}` };
       } else if (answer.type === "done") done = answer;
@@ -265,7 +269,8 @@ export class Script {
     const queries = changes.flatMap((one) => (one.of === "queries" ? [one] : []));
     for (const { value } of queries)
       if (value !== null) await removeLeftovers(this.#parts, value.sink.name);
-    if (changes.length > 0 && !this.#took(await this.#stored.change(changes, owner))) return false;
+    if (!this.#took(changes.length > 0 ? await before.change(changes, owner) : before))
+      return false;
     for (const { name, value } of queries) {
       if (value !== null) continue;
       const spec = before.query(name);
@@ -293,6 +298,14 @@ export class Script {
     }
     return notes;
   }
+}
+
+/** A node plans again one by one. Side by side only one wins each round: twelve statements took 78 Workers. */
+async function turnAt({ jobs, world }: ScriptParts): Promise<Disposable> {
+  const [before, turn] = [lastTurns.get(jobs), Promise.withResolvers<void>()];
+  lastTurns.set(jobs, turn.promise);
+  if (before !== undefined) await within(world, turnWaitMsMax, before);
+  return { [Symbol.dispose]: turn.resolve };
 }
 
 const lasts = (statement: Statement): boolean =>
