@@ -20,6 +20,11 @@ export interface Sample {
 
 export const sourceHasLost =
   "The source has lost records that are here. Save them, then delete the topic here; or promote";
+export const copyHasJumped =
+  "The offsets here have jumped beyond the source's, as by a recovery of this cluster, so copying stands still. Save what the source no longer has, then delete the topic here: it is copied anew";
+
+export const hasJumped = (own: readonly number[], theirs: readonly number[] | null): boolean =>
+  theirs?.some((end, partition) => isJump(own[partition] - end)) ?? false;
 
 /** A copy may end in holes. */
 const stepsBack = [1, 2, 16, 1_024];

@@ -2,6 +2,7 @@
 
 import { isCompared, isMirrored } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
+import { hasJumped } from "./divergence.ts";
 import { lagOf } from "./history.ts";
 import type { SourceTopic } from "./protocol.ts";
 import { endsIfOnline, mapBounded, topicsOf, type MirrorParts } from "./site.ts";
@@ -34,7 +35,7 @@ export const groupsAheadOf = (parts: MirrorParts, mirror: string): GroupOffset[]
     return { groupId, kind, topic, partition, sourceOffset };
   });
 
-/** `told`: by the source just now. A lag is null where a side does not tell, or the topic is owned here. */
+/** `told`: by the source just now. A lag is null where a side does not tell, the copy has jumped, or the topic is owned here. */
 export function topicStatuses(parts: MirrorParts, mirror: string, told: readonly SourceTopic[]) {
   const sources = new Map(told.map((source) => [source.name, source]));
   return mapBounded(topicsOf(parts, mirror), async (topic) => {
@@ -42,7 +43,8 @@ export function topicStatuses(parts: MirrorParts, mirror: string, told: readonly
     const source = sources.get(topic.name);
     const ends = source?.originId === originId ? source.ends : null;
     const own = await endsIfOnline(parts, topic.name);
-    const lag = own && ends && other && isCompared(topic.owner!) ? lagOf(own, { ends }) : null;
+    const isKnown = own && ends && other && isCompared(topic.owner!) && !hasJumped(own, ends);
+    const lag = isKnown ? lagOf(own, { ends }) : null;
     return { topic: topic.name, state: stateOf(topic), ownerEpoch: epoch, lag, endOffsets: own };
   });
 }

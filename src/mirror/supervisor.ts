@@ -9,7 +9,7 @@ import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, refusalOf, granted } from "../errors.ts";
 import { copyAcls } from "./acls.ts";
 import { askClients, copyClients, type CopiedClients } from "./clients.ts";
-import { lacks, sampleBefore, sourceHasLost } from "./divergence.ts";
+import { copyHasJumped, hasJumped, lacks, sampleBefore, sourceHasLost } from "./divergence.ts";
 import { adviceFor, type Footholds } from "./groups.ts";
 import { isSameTakeover, lagOf } from "./history.ts";
 import { askRelease, createCopy, follow, takeOver, type Link } from "./ownership.ts";
@@ -45,6 +45,8 @@ interface Copy {
   readonly sourceEnds: SourceTopic["ends"];
   /** The source's ends of this round or an earlier one, kept until the copy is that far. */
   readonly goal: SourceTopic["ends"];
+  /** One side has, so `ends` do not tell what is here. */
+  readonly hasLost: boolean;
   /** A step of a switch is next, and groups must be in their places for it. */
   readonly isDue: boolean;
   /** The source has given it up, and all of it is here: that step is the takeover, not the release. */
@@ -262,8 +264,10 @@ export class Supervisor {
     // The source compares each page that it sends: where a leader knows why none comes, there is no need to ask.
     const isSuspect =
       (isReady && source.other === null) || (stall === null && isStalled(ends, before));
-    const hasLost = isShorter(source, before) || (isSuspect && (await this.#differs(name, ends)));
-    const detail = hasLost ? sourceHasLost : (refused ?? stall);
+    const isBeyond = hasJumped(ends, source.ends);
+    const hasLost =
+      isBeyond || isShorter(source, before) || (isSuspect && (await this.#differs(name, ends)));
+    const detail = isBeyond ? copyHasJumped : hasLost ? sourceHasLost : (refused ?? stall);
     if (detail !== null) this.#problems.push({ topic: name, detail });
     // Configs and partitions are final only in a description that was made behind the release.
     const isGivenUp = !hasLost && maySwitch && source.other !== null;
@@ -271,7 +275,7 @@ export class Supervisor {
     const isReleased = final !== null && lagOf(ends, { ends: final }) === 0;
     const isDue = isReleased || (!hasLost && isReady && source.other === null);
     const { configs: sourceConfigs, ends: sourceEnds } = source;
-    return { topic, ends, sourceConfigs, sourceEnds, goal, isDue, isReleased };
+    return { topic, ends, sourceConfigs, sourceEnds, goal, hasLost, isDue, isReleased };
   }
 
   async #differs(topic: string, ends: readonly number[]): Promise<boolean> {
@@ -295,7 +299,7 @@ export class Supervisor {
     now: { at: number; topics: readonly SourceTopic[] },
     copies: ReadonlyMap<string, Copy>,
   ): void {
-    if (copies.size === 0) return;
+    if (copies.size === 0 || copies.values().some(({ hasLost }) => hasLost)) return;
     const held = new Set(
       topicsOf(this.#link, this.#link.mirror.name)
         .filter(isMirrored)

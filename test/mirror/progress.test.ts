@@ -1,11 +1,14 @@
 // Up to when a mirror says that it has everything.
 
 import { expect, setDefaultTimeout, test } from "bun:test";
+import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
 import { granted } from "../../src/errors.ts";
+import { appendPage } from "../../src/mirror/pages.ts";
+import { logOf } from "../../src/mirror/site.ts";
 import { sleep } from "../../src/world.ts";
 import { produce } from "../broker/requests.ts";
 import { keyedBatch } from "./sites.ts";
-import { mirrored, write } from "./two-sites.ts";
+import { mirrored, partsOf, stateOf, write } from "./two-sites.ts";
 
 setDefaultTimeout(120_000);
 
@@ -30,3 +33,25 @@ test("a copy that always lags a little makes progress after the source has delet
   await world.run(3_000);
   expect(cutAt - b.mirrors.list()[0].completeAt!).toBeLessThan(4_000);
 });
+
+test.each([
+  ["have jumped", offsetsPassedOver],
+  ["The source has lost", 10],
+])(
+  "a copy that stands still beyond its source's end does not claim new records: %s",
+  async (problem, nextOffset) => {
+    const { sites, world, a, b } = await mirrored();
+    const target = { log: logOf(partsOf(b), stateOf(b), 0), epoch: 0, offset: 2 };
+    const page = { problem: null, logStartOffset: 0, batches: [], nextOffset };
+    await world.until(appendPage(partsOf(b), target, page));
+    await world.run(3_000);
+    const writtenAt = world.now();
+    await write(a, "c");
+    await world.run(3_000);
+    const { problems } = b.mirrors.list()[0];
+    sites.lostVerb = "describe";
+    await world.run(3_000);
+    expect(b.mirrors.list()[0].completeAt).toBeLessThan(writtenAt);
+    expect(problems[0].detail).toContain(problem);
+  },
+);
