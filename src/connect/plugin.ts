@@ -72,8 +72,8 @@ export interface SinkPartition extends Origin {
 export interface SinkContext<Config> extends ConnectorContext<Config> {
   /** Of this task alone, each with the next offset by the group, or else the log's start. */
   readonly partitions: readonly SinkPartition[];
-  /** How often somebody has changed or reset the offsets of a connector of this name. A sink that keeps positions in its target stores
-   *  this beside them, and heeds only those of the present number. */
+  /** Rises when somebody changes or resets the offsets of a connector of this name, and falls if the cluster loses that. A sink that keeps
+   *  positions in its target stores this beside them, in 64 bits, and heeds none of a lower number. */
   readonly rewinds: number;
 }
 

@@ -195,7 +195,7 @@ test("strangers' records among a source's offsets neither stop a reset nor name 
   await forge("{}", "junk");
   expect(() => stored.offsetOf()).toThrow("key {} in __connect_offsets.a");
   const spec = { type: "source" } as never;
-  await alterOffsets(client, { name: "a", spec, tasks: 1, offsets: null });
+  await alterOffsets(client, { name: "a", spec, tasks: 1, offsets: null }, 0);
   expect((await stored.read()).offsetOf()).toBeNull();
   expect(stored.all()).toEqual([]);
 });
@@ -210,6 +210,23 @@ test("a sink's offsets stay where they are if the change cannot be counted", asy
     { partition: { kafka_topic: topic, kafka_partition: 0 }, offset: { kafka_offset: 1 } },
   ];
   const asked = { name: "a", spec: { type: "sink" } as never, tasks: 1, offsets };
-  expect(await failureOf(alterOffsets(client, asked))).toContain("rewinds");
+  expect(await failureOf(alterOffsets(client, asked, 0))).toContain("rewinds");
   expect(await groupOffsets(client, "a")).toEqual([]);
+});
+
+test("a change of a sink's offsets never gets the number of one that the cluster has lost", async () => {
+  await using broker = await startBroker();
+  const client = connect(broker.url);
+  const changeAt = async (now: number) => {
+    await alterOffsets(
+      client,
+      { name: "a", spec: { type: "sink" } as never, tasks: 1, offsets: null },
+      now,
+    );
+    return (await new StoredOffsets(client, "a").read()).rewinds;
+  };
+  const [first, lost] = [await changeAt(10_000), await changeAt(0)];
+  expect(lost).toBeGreaterThan(first);
+  await client.admin.deleteTopic("__connect_offsets.a");
+  expect(await changeAt(20_000)).toBeGreaterThan(lost);
 });

@@ -348,7 +348,11 @@ test.concurrent("a sink waits for its topic and its target, and can be rewound",
   expect((await ask("PATCH /connectors/late/offsets", { offsets })).status).toBe(200);
   expect((await ask("GET /connectors/late/offsets")).json).toEqual({ offsets });
   await ask("PUT /connectors/late/resume");
-  expect(await files.lines("late", 3)).toEqual(["late 1 0", "late 2 0", "late 2 1"]);
+  expect(await files.lines("late", 3)).toEqual([
+    "late 1 0",
+    "late 2 0",
+    expect.stringMatching(/^late 2 [1-9]/),
+  ]);
   await ask("PUT /connectors/late/stop");
   await ask("DELETE /connectors/late/offsets");
   expect((await ask("GET /connectors/late/offsets")).json).toEqual({ offsets: [] });

@@ -21,7 +21,7 @@ export async function offsetsOf(
   }));
 }
 
-export async function alterOffsets(client: Client, asked: Alteration): Promise<void> {
+export async function alterOffsets(client: Client, asked: Alteration, now: number): Promise<void> {
   const stored = new StoredOffsets(client, asked.name);
   await stored.create();
   await stored.fenceTasks(Math.max(asked.tasks, (await stored.read()).tasks.count));
@@ -33,8 +33,8 @@ export async function alterOffsets(client: Client, asked: Alteration): Promise<v
     if (records.length > 0) await client.atomically(records);
     return;
   }
-  // Before anything moves, for it may throw.
-  const counted = stored.record("rewinds", stored.rewinds + 1);
+  // Before anything moves, for it may throw. A count would repeat numbers that the cluster has lost, and targets still have.
+  const counted = stored.record("rewinds", Math.max(stored.rewinds + 1, Math.floor(now / 1_000)));
   const all = await offsetsOf(client, asked);
   const wanted = asked.offsets ?? all.map(({ partition }) => ({ partition, offset: null }));
   await moveGroup(client, asked.name, wanted);

@@ -55,7 +55,7 @@ function answers(host: TaskContext): Questions {
       return { items, warnings: [...warnings.values()].filter((message) => message !== null) };
     },
     offsets: (of) => offsetsOf(client, of),
-    alterOffsets: (of) => alterOffsets(client, of).then(() => null),
+    alterOffsets: (of) => alterOffsets(client, of, host.world.now()).then(() => null),
     async deadLetterEnds({ name, spec }) {
       const setting = "errors.deadletterqueue.topic.name";
       const topic = parseConfig(sinkSettings, reveal(spec, folders.secrets).raw)[setting];

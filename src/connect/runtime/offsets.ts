@@ -4,7 +4,7 @@
 //   key               value
 //   {"file":"a.log"}  {"position":120}          a part of the source, and its offset
 //   "tasks"           {"revision":7,"count":3}  all tasks of earlier revisions were fenced; so many there have been
-//   "rewinds"         2                         how often somebody changed a sink's offsets
+//   "rewinds"         1767225600                rises when somebody changes a sink's offsets
 
 import type { AtomicRecord, Client, Start } from "../../../edge/client/client.ts";
 import { parseAnyNames } from "../../bytes/numeric-names.ts";

@@ -58,6 +58,14 @@ test("after a change of the offsets, only records from there on win over all bef
   }
 });
 
+test("a task that lacks a change of the offsets does not begin: all its updates would lose", async () => {
+  const open = tasks();
+  await open(0);
+  const lost = await open(10);
+  expect(await open(0).catch(String)).toContain("set or delete its offsets");
+  expect((await open(20))(0)).toBeGreaterThan(lost(100));
+});
+
 test("a dead letter keeps its version while its partition's task has yet to resume", async () => {
   const open = tasks();
   const before = await open(0, { partition: 1, partitionCount: 2 });

@@ -113,9 +113,9 @@ test.each([
     await before.write(placed({ topic, offset: 100 }, [set("a", "old")]));
     await using after = await open(topic, change);
     await after.write(placed({ topic, partition: change?.partition ?? 0 }, [set("a", "new")]));
-    await using reopened = await open(topic);
+    await using reopened = change?.rewinds ? null : await open(topic);
     for (const late of [before, reopened])
-      await late.write(placed({ topic, offset: 101 }, [set("a", "late")]));
+      await late?.write(placed({ topic, offset: 101 }, [set("a", "late")]));
     expect(await server.documents(topic)).toEqual({ a: { v: "new" } });
   },
 );

@@ -147,6 +147,8 @@ function onceTests(target: Target): void {
     expect([await startOf("anew", 0), await startOf("other", 0), await startOf("anew", 1)]).toEqual(
       [1, 0, 0],
     );
+    // The cluster has lost that change.
+    expect(await startOf("anew", 0)).toBe(0);
   });
 }
 

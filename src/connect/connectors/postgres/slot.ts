@@ -71,7 +71,7 @@ export class Slot {
       );
     if (lsnOf(found.confirmed_flush_lsn!) > lsn)
       throw new GapError(
-        `${slot} is at ${found.confirmed_flush_lsn}, beyond this connector's ${lsnText(lsn)}: it was made anew, or somebody else reads it`,
+        `${slot} is at ${found.confirmed_flush_lsn}, beyond this connector's ${lsnText(lsn)}: it was made anew, somebody else reads it, or this cluster was recovered or restored`,
       );
   }
 

@@ -3,7 +3,7 @@
 //
 // Offsets alone stop rising for a key when its topic is made anew, is read again from the start, or gets partitions; all its
 // updates would then be refused in silence. Each of these begins a generation. A topic's generations are a list in the
-// cluster itself, which only grows: a task that wakes late finds its own old place in it.
+// cluster itself, which only grows: a task that wakes late finds its own old place in it, or fails.
 //
 // When a topic gets partitions, what the old ones held at that time keeps the generation before: a key that moves to a
 // new partition must win over its old records, whichever are read first. So do records before the place to which
@@ -135,17 +135,19 @@ function withOwn(
   const [{ topic, topicId, partitionCount }] = partitions;
   const reading = { connector, topicId, rewinds, partitionCount };
   const readings = all.filter((one) => isOfTopic(one, reading));
-  const latest = readings.at(-1)?.rewinds;
+  const latest = readings.at(-1)?.rewinds ?? rewinds;
+  if (latest > rewinds)
+    throw new Error(
+      `The index knows a later change of the offsets of ${topic}. If the cluster has lost that, as by a recovery, stop the connector, set or delete its offsets, and resume it`,
+    );
   for (const one of readings)
     if (one.rewinds === latest && latest < rewinds)
       all.push({ ...one, rewinds, starts: { ...one.starts }, resumes: {} });
   const line = all.filter((one) => isOfTopic(one, reading) && one.rewinds === rewinds);
   let own = line.find((one) => one.partitionCount === partitionCount);
   if (own === undefined) {
-    const isLate =
-      line.some((one) => one.partitionCount > partitionCount) ||
-      readings.some((one) => one.rewinds > rewinds);
-    if (isLate) throw new Error(`A newer task has taken over the topic ${topic}`);
+    if (line.some((one) => one.partitionCount > partitionCount))
+      throw new Error(`A newer task has taken over the topic ${topic}`);
     all.push((own = { ...reading, starts: {} }));
   }
   if (all.length > generationsMax)

@@ -16,7 +16,7 @@ import type { SqlSinkContext } from "./sink-settings.ts";
 import { findTable } from "./tables.ts";
 
 /** A topic that is made anew, and a connector whose offsets were changed, begin with new rows. */
-const keys = ["connector", "rewinds", "topic_id", "topic_partition"];
+const keys = ["connector", "topic_id", "topic_partition", "rewinds"];
 
 interface Position extends Omit<Origin, "offset"> {
   readonly key: readonly Cell[];
@@ -43,22 +43,21 @@ export class Positions {
     }
   }
 
-  /** A partition without a row gets one, at the group's offset. */
+  /** A partition without a row gets one, at the group's offset. Its latest row counts, even of a change that the cluster has lost. */
   static async open(database: Database, context: SqlSinkContext): Promise<Positions> {
     const { dialect } = database;
     const table = await tableOf(database, context.config["offsets.table"].split("."));
     const marks = [1, 2, 3, 4, 5, 6].map((index) => dialect.placeholder(index)).join(", ");
     const insert = `INSERT INTO ${table} (${keys.join(", ")}, topic, next_offset) VALUES (${marks}) ${dialect.onConflict(keys, [])}`;
+    const latest = `SELECT rewinds, next_offset FROM ${table} WHERE ${equal(database, keys.slice(0, -1))} ORDER BY rewinds DESC`;
     const positions: Position[] = [];
     for (const partition of context.partitions) {
-      const key = [context.name, context.rewinds, partition.topicId, partition.partition];
+      const key = [context.name, partition.topicId, partition.partition, context.rewinds];
       await runAlone(database, insert, [...key, partition.topic, partition.offset]);
-      const { rows } = await select(
-        database,
-        `SELECT next_offset FROM ${table} WHERE ${equal(database, keys)}`,
-        key,
+      const [rewinds, next] = (await select(database, latest, key.slice(0, -1))).rows[0].map(
+        Number,
       );
-      positions.push({ ...partition, key, next: Number(rows[0][0]) });
+      positions.push({ ...partition, key: key.with(-1, rewinds), next });
     }
     return new Positions(database, table, positions);
   }
