@@ -36,6 +36,8 @@ const problemsMax = 20;
 const groupProblemsMax = 10;
 /** As JSON: the report is part of one entry. */
 const aheadCharsMax = 256 * 1_024;
+const takeoverLost =
+  "No cluster takes writes: this one has lost its takeover, as by a recovery. Promote here once the lag is 0";
 
 /** A topic that follows the source. */
 interface Copy {
@@ -217,6 +219,8 @@ export class Supervisor {
         await askRelease(link, topic, { epoch: owner.epoch });
       return;
     }
+    if (wasOwn && owner.other !== null)
+      this.#problems.push({ topic: topic.name, detail: takeoverLost });
     if (isSameTakeover(last, owner.history.at(-1)!))
       return owner.other === null ? undefined : await this.#keepUp(topic, source);
     if (last.epoch === owner.history.at(-1)!.epoch)

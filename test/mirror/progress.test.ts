@@ -4,11 +4,11 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
 import { granted } from "../../src/errors.ts";
 import { appendPage } from "../../src/mirror/pages.ts";
-import { logOf } from "../../src/mirror/site.ts";
+import { changeOwner, logOf } from "../../src/mirror/site.ts";
 import { sleep } from "../../src/world.ts";
 import { produce } from "../broker/requests.ts";
 import { keyedBatch } from "./sites.ts";
-import { mirrored, partsOf, stateOf, write } from "./two-sites.ts";
+import { mirrored, partsOf, stateOf, switchTo, write } from "./two-sites.ts";
 
 setDefaultTimeout(120_000);
 
@@ -55,3 +55,19 @@ test.each([
     expect(problems[0].detail).toContain(problem);
   },
 );
+
+test("two clusters that mirror each other after a lost takeover say so, and a promotion ends it", async () => {
+  const { world, a, b } = await mirrored();
+  const { epoch, history, other } = b.owner!;
+  await switchTo(b);
+  await world.run(3_000);
+  await world.until(changeOwner(partsOf(b), stateOf(b), { epoch, history, other }));
+  await world.run(5_000);
+  expect(b.mirrors.list()[0].problems.at(0)?.detail).toContain("lost its takeover");
+  await world.until(b.mirrors.promote("m", b.endpoint));
+  await world.run(5_000);
+  await write(b, "c");
+  await world.run(3_000);
+  expect(await a.read()).toEqual(["0 a", "1 b", "2 c"]);
+  expect(b.mirrors.list()[0].problems).toEqual([]);
+});
