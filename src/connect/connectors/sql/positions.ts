@@ -52,12 +52,15 @@ export class Positions {
     const latest = `SELECT rewinds, next_offset FROM ${table} WHERE ${equal(database, keys.slice(0, -1))} ORDER BY rewinds DESC`;
     const positions: Position[] = [];
     for (const partition of context.partitions) {
-      const key = [context.name, partition.topicId, partition.partition, context.rewinds];
-      await runAlone(database, insert, [...key, partition.topic, partition.offset]);
-      const [rewinds, next] = (await select(database, latest, key.slice(0, -1))).rows[0].map(
-        Number,
-      );
-      positions.push({ ...partition, key: key.with(-1, rewinds), next });
+      const key = [context.name, partition.topicId, partition.partition];
+      await runAlone(database, insert, [
+        ...key,
+        context.rewinds,
+        partition.topic,
+        partition.offset,
+      ]);
+      const [rewinds, next] = (await select(database, latest, key)).rows[0].map(Number);
+      positions.push({ ...partition, key: [...key, rewinds], next });
     }
     return new Positions(database, table, positions);
   }
