@@ -184,5 +184,5 @@ export const addingCommand = (url: string): string =>
 /** A node that joins takes no option from the others. */
 export const nextNodeAdvice =
   "Give it the --config and the other options that the members have, such as --auth, --cluster-secret-file,\n" +
-  "--peer-tls-*, --region, --tier, --secrets, --plugins and --push-allow. If Kafka's clients come from other\n" +
-  "machines, add --kafka 0.0.0.0:9092: else they cannot reach the partitions that it leads.";
+  "--peer-tls-*, --region, --tier, --secrets, --plugins, --files, --allow-private and --push-allow. If Kafka's clients\n" +
+  "come from other machines, add --kafka 0.0.0.0:9092: else they cannot reach the partitions that it leads.";

@@ -83,6 +83,7 @@ export async function clusterRecover({ options, terminal }: Invocation): Promise
       "The cluster goes on. Nodes that come back join anew and keep what they had in set-aside/ (rivulet consume --file);\n" +
         `add others: ${addingCommand(options.url)}; give up those that are gone: rivulet cluster remove NODE`,
     );
+  terminal.say("Connectors and mirrors may not notice the loss, or stop at it: docs/cluster.md");
   if (plan.controller !== null) terminal.say(holdAdvice(plan.controller));
   if (plan.controller !== null && options.url.startsWith("https:"))
     terminal.say(
