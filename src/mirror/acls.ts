@@ -52,11 +52,16 @@ export async function copyAcls(
     .map(([key, acl]) => ({ key, acl, adds: true }));
   const all = topicsOf(parts, mirror);
   const [copies, standing] = [namesOf(all.filter(isMirrored)), narrowed(theirs, known)];
-  // What this cluster has taken over, with its groups, is no longer the source's to decide.
+  // What this cluster has taken over or made anew, with its groups, is no longer the source's to decide.
+  const isOwn = (name: string) =>
+    !copies.has(name) && parts.broker.controller.state.topic(name) !== null;
+  const ownsSome =
+    copies.size < all.length ||
+    copied.some(
+      ([key, { acl }]) => !left.has(key) && acl.resourceType === "topic" && isOwn(acl.name),
+    );
   const isOfSource = ({ resourceType, name }: Acl, key: string): boolean =>
-    resourceType === "group"
-      ? copies.size === all.length
-      : copies.has(name) || (!left.has(key) && parts.broker.controller.state.topic(name) === null);
+    resourceType === "group" ? !ownsSome : copies.has(name) || (!left.has(key) && !isOwn(name));
   const removed = copied
     .filter(([key]) => !standing.has(key))
     .filter(

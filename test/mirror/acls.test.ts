@@ -49,6 +49,7 @@ test.each([
   ["deleted at the source", 0],
   ["deleted in both", 0],
   ["taken over", 2],
+  ["taken over and made anew", 2],
 ] as const)(
   "of revoked rights to a group and to the last topic, %s, %d stay",
   async (how, count) => {
@@ -57,9 +58,10 @@ test.each([
     await world.until(acls.addAcls(a.security, theNode, rights));
     await commit(a, 1);
     await world.run(7_000);
-    if (how === "taken over") await switchTo(b);
+    if (how.startsWith("taken over")) await switchTo(b);
     else await world.until(a.broker.topics.delete("t"));
-    if (how === "deleted in both") granted(await world.until(b.broker.topics.delete("t")));
+    if (/both|anew/.test(how)) granted(await world.until(b.broker.topics.delete("t")));
+    if (how.endsWith("anew")) granted(await world.until(b.broker.topics.create({ name: "t" })));
     await world.run(7_000);
     expect(acls.findAcls(b.security, {})).toHaveLength(2);
     await world.until(acls.removeAcls(a.security, theNode, rights));
