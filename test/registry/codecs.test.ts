@@ -224,6 +224,10 @@ test.each<[object, unknown, unknown]>([
   [{ pattern: "(?i)^a$" }, "A", "b"],
   [{ pattern: String.raw`^[\p{L}-~\s-_]+[\\d-f]$` }, "Zoë -_e", "p{}e"],
   [{ pattern: String.raw`^[\p{L}\']+\-\\_$` }, "Zoë-\\_", "p{}-\\_"],
+  [{ pattern: String.raw`^[\w\p{Punct}]+$` }, "a-[`", "a b"],
+  [{ pattern: String.raw`\A\p{Alnum}+\_[\p{Digit}-x]\z` }, "a1_-", "ë_-"],
+  [{ pattern: String.raw`^[^\p{Cntrl}]\P{XDigit}\Z` }, "pg\n", "\0g"],
+  [{ pattern: String.raw`^\[\pL\p{Blank}\\A$` }, "[ë \\A", "[1 \\A"],
   [{ type: ["string", "null"], nullable: false, required: "true" }, "a", 1],
   [
     {
@@ -440,7 +444,7 @@ describe("ProtoJSON", () => {
   });
 });
 
-test.each(["^[^\\p{Cntrl}]*$", "\\pL", "\\Aa\\z"])(
+test.each(["[\\P{Cntrl}]", "\\p{InGreek}", "\\Qa\\E", "[\\p{Print}&&[^a]]"])(
   "Java's pattern %s is not taken for plain letters",
   (pattern) => {
     const codec = jsonCodec({ type: "JSON", text: JSON.stringify({ pattern }), references: [] });

@@ -43,6 +43,25 @@ const options: Options = {
 
 const validators = { 4: Ajv04, 6: Ajv, 7: Ajv, 2019: Ajv2019, 2020: Ajv2020 };
 
+/** Java's. Alpha, Lower and Upper are JavaScript's too, where they reach beyond ASCII. */
+const posixClasses = new Map([
+  ["Alnum", "0-9A-Za-z"],
+  ["Blank", "\\t "],
+  ["Cntrl", "\\0-\\x1f\\x7f"],
+  ["Digit", "0-9"],
+  ["Graph", "!-~"],
+  ["Print", " -~"],
+  ["Punct", "!-/:-@\\[-`{-~"],
+  ["Space", "\\t-\\r "],
+  ["XDigit", "0-9A-Fa-f"],
+]);
+
+const anchors = new Map([
+  ["\\A", "(?<![^])"],
+  ["\\z", "(?![^])"],
+  ["\\Z", "(?=(?:\\r\\n?|(?<!\\r)\\n|[\\x85\\u2028\\u2029])?(?![^]))"],
+]);
+
 /** ajv's own divides doubles, so that 19.99 is no multiple of 0.01. */
 const multipleOf: FuncKeywordDefinition = {
   keyword: "multipleOf",
@@ -200,14 +219,26 @@ function regExpOf(pattern: string, flags: string): RegExp {
   const source = pattern.slice(head.length).replace(/^(\.\*\??)+/, "");
   // Without that flag, \p{L} would stand for the text "p{L}". With it, [\s-_] is a bad range.
   const strict = source.replace(
-    /\\([^a-z\d])|(\\[dsw]|\\p\{[\w=]+\})-/giu,
+    /\\([^a-z\d])|(\\[dsw]|\\p\w|\\p\{[\w=]+\})-/giu,
     (_, sign = "-", before = "") => `${before}\\u{${sign.codePointAt(0)!.toString(16)}}`,
   );
   try {
-    return new RegExp(/\\p\{/i.test(source) ? strict : source, own + flags);
+    return new RegExp(/\\[pPAZz]/.test(source) ? withoutJavaEscapes(strict) : source, own + flags);
   } catch {
     return new RegExp(source, own);
   }
+}
+
+/** Of a pattern without escaped signs. What it cannot rewrite stays, and the flag u refuses that. */
+function withoutJavaEscapes(source: string): string {
+  let isInClass = false;
+  const braced = source.replace(/(\\p)(\w)/gi, "$1{$2}");
+  return braced.replace(/[[\]]|\\[AZz]|\\[pP]\{\w+\}/g, (found) => {
+    if (found.length === 1) isInClass = found === "[";
+    const [ranges, not] = [posixClasses.get(found.slice(3, -1)), found[1] === "P" ? "^" : ""];
+    if (isInClass) return ranges && !not ? ranges : found;
+    return ranges ? `[${not}${ranges}]` : (anchors.get(found) ?? found);
+  });
 }
 
 /** Of the branches of a oneOf, the one that came furthest. */

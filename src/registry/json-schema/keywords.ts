@@ -126,6 +126,7 @@ function isPattern(value: unknown): boolean {
   const source = value
     .replace(/\(\?(?:[a-zU-]+:?|>)/g, "(")
     .replace(/([*+?}])\+(?!-)/g, "$1")
+    .replace(/\\p\{\w+\}-/gi, "\\w\\-")
     .replace(/\\x\{/g, "\\u{");
   return ["", "u"].some((flags) => {
     try {
