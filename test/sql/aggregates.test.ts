@@ -48,6 +48,7 @@ const cases = casesOf(`
   SUM_LIST(ARRAY[n, 1]) ==> 17
   TOPK(n, 3) ==> [5, 3, 3]
   TOPK(n, -n, 1) ==> [Struct{sort_col=5,col0=-5}]
+  TOPK(n, NULL, -n, 1) ==> [Struct{sort_col=5,col1=-5}]
   TOPKDISTINCT(n, 2) ==> [5, 3]
 `);
 

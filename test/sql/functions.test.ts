@@ -13,6 +13,7 @@ const cases = casesOf(String.raw`
   ARRAY[CEIL(9.5), FLOOR(-0.5), ROUND(-2.5), ROUND(2.5), TRUNC(-2.9)] ==> [10.0, -1.0, -2.0, 3.0, -2.0]
   ARRAY[ROUND(1.005E0, 2), ROUND(1250E0, -2), TRUNC(1.999E0, 1)] ==> [1.01, 1300.0, 1.9]
   ROUND(price, -1) ==> 10.00
+  ARRAY[ROUND(NULL, 2), TRUNC(NULL, 2), 1.5] ==> [null, null, 1.5]
   ROUND(-0.4E0) ==> 0
   SIGN(-price) ==> -1
   GREATEST(no_int, 3, big) ==> 9007199254740993

@@ -115,7 +115,7 @@ function toPlaces(round: (x: number) => number, mode: Decimal.Rounding): Computa
     "x DECIMAL -> DECIMAL": { returns: withCarry(wholeType, mode), make: decimalRounding(mode) },
     "x DOUBLE -> BIGINT": (x: number) => truncated(round(x)),
     "x DECIMAL, places INTEGER -> DECIMAL": {
-      returns: withCarry(likeFirst, mode),
+      returns: withCarry(([x]) => (x.kind === "DECIMAL" ? x : decimal(1, 0)), mode),
       make: decimalRounding(mode),
     },
     "x DOUBLE, places INTEGER -> DOUBLE": (x: number, places: number) =>

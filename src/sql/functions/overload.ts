@@ -3,7 +3,7 @@
 
 import { widened } from "../coerce.ts";
 import { fail } from "../errors.ts";
-import { isNumeric, sameType, typeText, type SqlType } from "../types.ts";
+import { isNumeric, sameType, STRING, typeText, type SqlType } from "../types.ts";
 import { signaturesOf } from "./catalogue.ts";
 import type { Definition, Overload } from "./definition.ts";
 import {
@@ -70,7 +70,7 @@ export function chooseOverload<Made>(
   );
   const result =
     (types.some((type) => type !== null)
-      ? overload.returns?.(types.filter((type) => type !== null))
+      ? overload.returns?.(types.map((type) => type ?? STRING))
       : undefined) ??
     typeFor(overload.signature.result, bindings) ??
     refuse("cannot tell its result's type without a CAST from");
