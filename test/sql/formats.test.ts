@@ -246,3 +246,12 @@ test("a Protobuf decimal of too many bytes is refused before its digits are work
   const format = formatOf(specOf("PROTOBUF_NOSR", "M DECIMAL(4, 2), I INT"));
   expect(() => format.decode(bytes)).toThrow("1000 bytes");
 });
+
+test("NaN and the infinities are kept, or else refused", () => {
+  const [columns, row] = ["D DOUBLE, E DOUBLE", [NaN, -Infinity]];
+  for (const name of ["JSON", "AVRO", "PROTOBUF"] as const) {
+    const format = formatOf(specOf(name, columns));
+    expect(format.decode(format.encode(row))).toEqual(row);
+  }
+  expect(() => formatOf(specOf("JSON_SR", columns)).encode(row)).toThrow(SqlError);
+});
