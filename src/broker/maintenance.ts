@@ -16,7 +16,7 @@ import { doubted, type Refusal } from "../errors.ts";
 import type { BrokerParts } from "./local-broker.ts";
 
 export interface MaintenanceVerbs {
-  /** Refuses invalid_request for a node that is no member. Cost: the partitions, and calls to that node, the controller's leader and sole voters. */
+  /** Refuses invalid_request for a node that is no member. Cost: the partitions, and calls to that node, the controller's leader and the leaders of moving partitions. */
   maintenance(nodeId: number): Promise<MaintenanceStatus | Refusal>;
   /** Answers once the mode is committed. It lasts over restarts. */
   setMaintenance(nodeId: number, mode: Maintenance): Promise<MaintenanceStatus | Refusal>;
@@ -58,7 +58,7 @@ async function statusOf(parts: BrokerParts, nodeId: number): Promise<Maintenance
   const node = controller.state.nodes.get(nodeId);
   const isEmptied = node?.maintenance === "drain" || node?.draining === true;
   const view = isEmptied ? await parts.plannerView.ask() : null;
-  const voting = await votersBeside(parts, nodeId);
+  const voting = await votersOfMoves(parts, nodeId);
   const { state } = controller;
   const mode = state.nodes.get(nodeId)?.maintenance;
   if (mode === undefined) return unknownNode(nodeId, "describe");
@@ -77,10 +77,11 @@ async function statusOf(parts: BrokerParts, nodeId: number): Promise<Maintenance
     partition: 0,
     quorums: [idsOf(controller.replica.members.voters)],
   };
-  const needed = [metadata, ...held].flatMap(({ topic, partition, quorums }) => {
+  const needed = [metadata, ...held].flatMap(({ topic, partition, quorums: likely }) => {
+    const told = (topic && voting.get(logIdOf({ topicId: topic.topicId, partition }))) ?? [];
     // As after a recovery: the others are assigned, but a silent one gets no vote.
-    const sole = topic && voting.get(logIdOf({ topicId: topic.topicId, partition }));
-    if (sole?.length === 1 && !without.has(sole[0])) return [];
+    if (silent.has(nodeId) && told.length === 1 && !without.has(told[0])) return [];
+    const quorums = [...likely, told];
     const inSyncMin = (topic && topics.byName(topic.name)?.settings.minInsyncReplicas) ?? 1;
     const detail = quorums
       .filter((voters) => voters.includes(nodeId))
@@ -121,15 +122,14 @@ function keptVote({ controller }: BrokerParts, nodeId: number, unable: ReadonlyS
   }));
 }
 
-/** By log id, the voters of a silent node's partitions that may have only one. Their leaders are asked: the metadata also
- *  names one that was assigned alone and never came to vote alone. */
-async function votersBeside(
-  { controller, cluster, logs }: BrokerParts,
+/** By log id, the voters of the node's partitions that are moving. Their leaders are asked: the metadata does not say how many of the
+ *  wanted replicas are learners still. */
+async function votersOfMoves(
+  { controller, logs }: BrokerParts,
   nodeId: number,
 ): Promise<ReadonlyMap<string, readonly number[]>> {
-  if (cluster.reaches(nodeId)) return new Map();
   const logIds = [...holdingsOf(controller.state, nodeId)]
-    .filter(({ topic, partition }) => topic.moves.get(partition)?.sole.length === 1)
+    .filter(({ topic, partition }) => topic.moves.get(partition)?.settled === false)
     .map(({ topic: { topicId }, partition }) => logIdOf({ topicId, partition }));
   const reports = [...(await logs.reports(logIds))];
   return new Map(

@@ -467,6 +467,17 @@ test("a node is needed while another one is refilled", () => {
   expect(site.await(cluster.maintenance(2))).toMatchObject({ neededBy: 0 });
 }, 60_000);
 
+test("a voter is needed until the replicas that a move adds have their votes", () => {
+  using site = new Site(1);
+  const { cluster } = formed(site, 4, [[1, 2]]);
+  site.machines[3].leaveRoom(0);
+  site.await(cluster.reassign([{ topic: "t", partition: 0, nodes: [1, 3, 4] }]));
+  site.run(1_000);
+  expect(granted(site.await(cluster.maintenance(2))!).obstacles).toMatchObject([
+    { topic: "t", detail: expect.stringContaining("1 of 2 replicas would be left") as string },
+  ]);
+}, 60_000);
+
 test("a machine that was replaced does not get its name back by a member that has missed that", () => {
   using site = new Site(1);
   const [first, second] = [site.add(), site.add(), site.add()];
