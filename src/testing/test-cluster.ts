@@ -219,7 +219,14 @@ export class TestCluster extends TestClient implements AsyncDisposable {
     await soon("the cluster to form", () => {
       const controllers = this.nodes.map(({ running }) => running?.broker.controller);
       const leader = controllers.find((controller) => controller?.leads);
-      return leader !== undefined && isFormed(leader.state, leader.replica.members) ? true : null;
+      if (leader === undefined) return null;
+      // A follower needs the former voters until it has applied the change, which its leader does first.
+      const { nodes } = leader.state;
+      const isKnown = this.nodes
+        .filter(({ id, isRunning }) => isRunning && nodes.has(id))
+        .map(({ running }) => running!.broker.controller)
+        .every(({ replica }) => isFormed(leader.state, replica.members));
+      return isKnown ? true : null;
     });
   }
 

@@ -93,13 +93,28 @@ export async function threeNodes(
   }
 }
 
-/** From then on the metadata outlives any one node. */
+/** From then on the metadata outlives any one node, and so does each log that is to have three replicas. */
 export function untilThreeVoters(url: string): Promise<void> {
-  return until("three voters", async () => {
-    const { controller } = await json(`${url}/v1/cluster`);
+  const look = async () => {
+    const { controller, nodes } = await json(`${url}/v1/cluster`);
     const members = controller.members as readonly { readonly voter: boolean }[];
-    return !controller.joint && members.filter(({ voter }) => voter).length === 3;
-  });
+    if (controller.joint || members.filter(({ voter }) => voter).length !== 3) return false;
+    // One more is a replica that is being replaced.
+    if (members.length !== nodes.length || !(await haveMovesEnded(url))) return false;
+    // A follower needs the former voters until it has applied the change, which its leader does first.
+    const views = await Promise.all(nodes.map(({ http }) => json(`${http}/v1/cluster`, caughtUp)));
+    return views.every((view) => view.nodes.every(({ state }) => state === "up"));
+  };
+  return until("three voters", look, 60_000);
+}
+
+const caughtUp = { headers: { "rivulet-consistency": "linearizable" } };
+
+/** Also those that are yet to be planned. Until its move is reported, a log may need the nodes that it began on. */
+async function haveMovesEnded(url: string): Promise<boolean> {
+  const { items } = await json(`${url}/v1/cluster/partitions`, caughtUp);
+  if (items.some((one) => one.assigned.length < one.replicationFactor)) return false;
+  return items.length === 0 || (await json(`${url}/v1/cluster/rebalance`)).moving === 0;
 }
 
 /** What an answer holds, for tests to look into. */
@@ -109,7 +124,10 @@ export type Json = Readonly<Record<string, never>> & {
     readonly joint: boolean;
     readonly members: readonly unknown[];
   };
+  readonly moving: number;
   readonly items: readonly {
+    readonly assigned: readonly number[];
+    readonly replicationFactor: number;
     readonly leader: number | null;
     readonly joint: boolean;
     readonly members: readonly {
@@ -118,7 +136,7 @@ export type Json = Readonly<Record<string, never>> & {
       readonly lagEntries: number;
     }[];
   }[];
-  readonly nodes: readonly { readonly nodeId: number; readonly state: string }[];
+  readonly nodes: readonly { readonly nodeId: number; readonly state: string; readonly http: string }[];
   readonly records: readonly { readonly value: string }[];
   readonly reason: string | null;
 };

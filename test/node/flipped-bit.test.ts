@@ -11,6 +11,7 @@ import {
   json,
   threeNodes,
   until,
+  untilThreeVoters,
 } from "./cluster-processes.ts";
 
 const count = 40;
@@ -120,6 +121,7 @@ async function damageSecond(
 async function expectWhole(cluster: ClusterProcesses): Promise<void> {
   const [first, second, third] = cluster.members;
   await untilLocal(second, wanted);
+  await untilThreeVoters(first.url);
   await third.process.killHard();
   await write(second, "one-more");
   const all = [...wanted, "one-more"];

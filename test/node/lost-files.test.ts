@@ -6,6 +6,7 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, truncateSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startCluster, type TestCluster } from "../../src/testing/index.ts";
+import { untilThreeVoters } from "./cluster-processes.ts";
 
 const waitMs = 20_000;
 
@@ -19,20 +20,6 @@ async function valuesAt(cluster: TestCluster, id: number, count: number): Promis
     const { records = [] } = (await answer.json()) as { records?: { value: string }[] };
     if (records.length === count || performance.now() > deadline)
       return records.map(({ value }) => value);
-    await Bun.sleep(20);
-  }
-}
-
-/** Resolves when all three vote in the topic's group again. */
-async function untilVoters(cluster: TestCluster): Promise<void> {
-  const deadline = performance.now() + waitMs;
-  for (;;) {
-    const status = await cluster.node(1).running!.broker.cluster.status({ topic: "t" });
-    const members = "ok" in status ? [] : status.partitions[0].members;
-    const voters = members.filter(({ voter, inSync }) => voter && inSync);
-    const isJoint = "ok" in status || status.partitions[0].joint;
-    if (voters.length === 3 && members.length === 3 && !isJoint) return;
-    if (performance.now() > deadline) throw new Error(`Members: ${JSON.stringify(members)}`);
     await Bun.sleep(20);
   }
 }
@@ -60,7 +47,7 @@ test.concurrent.each(losses)(
     expect(await valuesAt(cluster, 3, 2)).toEqual(["1", "2"]);
     expect(cluster.node(3).id).toBe(3);
     // It has its vote again: the cluster outlives the loss of another one.
-    await Promise.all([cluster.formed(), untilVoters(cluster)]);
+    await untilThreeVoters(cluster.url);
     await cluster.kill(2);
     await cluster.send("t", { value: "3" });
     expect(await valuesAt(cluster, 3, 3)).toEqual(["1", "2", "3"]);

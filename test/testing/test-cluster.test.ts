@@ -1,10 +1,11 @@
 // rivulet/test's cluster as its users meet it.
 
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startCluster, type TestCluster } from "../../src/testing/index.ts";
+import { MemoryNetwork } from "../../src/transport/memory-network.ts";
 import { ownTmpdir } from "./own-tmpdir.ts";
 
 const values = async (
@@ -31,6 +32,15 @@ describe("startCluster()", () => {
     for (const { id } of cluster.nodes) await cluster.node(id).send("t", { value: `by ${id}` });
     for (const node of cluster.nodes) expect(await values(node)).toEqual(["by 1", "by 2", "by 3"]);
     for (const node of cluster.nodes) await node.waitFor("t", 3, { consistency: "local" });
+  });
+
+  test("outlives kill() of the first node at once, however late the others hear", async () => {
+    using _ = spyOn(MemoryNetwork.prototype, "travelMs").mockReturnValue(20);
+    await using cluster = await startCluster();
+    await cluster.kill(1);
+    for (const { running } of cluster.nodes.slice(1))
+      expect(running!.broker.controller.replica.members.joint).toBe(false);
+    await cluster.formed();
   });
 
   for (const storage of ["memory", "disk"] as const) {
