@@ -136,7 +136,11 @@ export type Json = Readonly<Record<string, never>> & {
       readonly lagEntries: number;
     }[];
   }[];
-  readonly nodes: readonly { readonly nodeId: number; readonly state: string; readonly http: string }[];
+  readonly nodes: readonly {
+    readonly nodeId: number;
+    readonly state: string;
+    readonly http: string;
+  }[];
   readonly records: readonly { readonly value: string }[];
   readonly reason: string | null;
 };

@@ -135,6 +135,8 @@ test("a deletion by id spares the topic that has the name once the node has caug
     ask({ url, key }, `DELETE /v1/topic-ids/${topicId}/partitions/0/records?before=1`, {});
   const former = await client.admin.createTopic("t");
   const { replica } = broker.controller;
+  // Its timer catches up too.
+  security.freshness!.close();
   spyOn(replica, "readBarrier").mockImplementationOnce(async (ms) => {
     await client.admin.deleteTopic("t");
     await client.admin.createTopic("t");
@@ -162,6 +164,8 @@ test("a revoked key registers no schema through a node that hands the change on"
   const register = (subject: string) =>
     ask({ url, key }, `POST /compat/registry/subjects/${subject}/versions`, { schema: '"int"' });
   expect(await register("before")).toMatchObject({ http: 200 });
+  // Its timer catches up too.
+  security.freshness!.close();
   const caughtUp = spyOn(broker.cluster, "catchUp");
   expect(await register("before")).toMatchObject({ http: 200 });
   expect(caughtUp, "a known schema needs no controller").not.toHaveBeenCalled();
@@ -187,6 +191,8 @@ test("every right that a change has used is checked again", async () => {
   expect([await s2("PUT", "basins/my-basin"), await s2("PUT", "streams/s")]).toEqual([201, 201]);
   const name = topicOf("my-basin", "s");
   const denial = put({ ...all, principal: "User:ann", permission: "deny", name });
+  // Its timer catches up too.
+  security.freshness!.close();
   spyOn(broker.cluster, "catchUp").mockImplementationOnce(() =>
     forNobody(() => security.change([denial])),
   );
