@@ -130,6 +130,8 @@ test("three nodes by invitation outlive a kill, a lost key and a lost disk; a re
   await c.cli("produce t", { input: "1\n" });
   await untilWhole(b);
   await patiently("the authority's key on each voter", async () => [b, c].every(hasCaKey));
+  // Who has applied a later change of the metadata knows that its joint configuration has ended.
+  await b.cli("keys add later");
 
   await a.process.killHard();
   await b.cli("produce t", { input: "2\n" });
