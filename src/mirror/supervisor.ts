@@ -267,7 +267,8 @@ export class Supervisor {
     const stall = stallOf(link, { topic, ends, sourceEnds: source.ends });
     // The source compares each page that it sends: where a leader knows why none comes, there is no need to ask.
     const isSuspect =
-      (isReady && source.other === null) || (stall === null && isStalled(ends, before));
+      (isReady && source.other === null) ||
+      (stall === null && (before?.hasLost === true || isStalled(ends, before)));
     const isBeyond = hasJumped(ends, source.ends);
     const hasLost =
       isBeyond || isShorter(source, before) || (isSuspect && (await this.#differs(name, ends)));
@@ -303,7 +304,11 @@ export class Supervisor {
     now: { at: number; topics: readonly SourceTopic[] },
     copies: ReadonlyMap<string, Copy>,
   ): void {
-    if (copies.size === 0 || copies.values().some(({ hasLost }) => hasLost)) return;
+    if (copies.size === 0) return;
+    if (copies.values().some(({ hasLost }) => hasLost)) {
+      this.#goal = null;
+      return;
+    }
     const held = new Set(
       topicsOf(this.#link, this.#link.mirror.name)
         .filter(isMirrored)
@@ -311,7 +316,11 @@ export class Supervisor {
     );
     const isReached = ({ name, ends }: SourceTopic): boolean =>
       !held.has(name) || (ends !== null && lagOf(copies.get(name)?.ends ?? [], { ends }) === 0);
-    const reached = [now, this.#goal].find((goal) => goal?.topics.every(isReached));
+    // Only the next round tells a source that is shorter from one that has grown since it told its ends.
+    const isInDoubt = copies.values().some((copy) => lagOf(copy.sourceEnds ?? [], copy) > 0);
+    const reached = [isInDoubt ? null : now, this.#goal].find((goal) =>
+      goal?.topics.every(isReached),
+    );
     if (reached) [this.#completeAt, this.#goal] = [reached.at, null];
     if (now.topics.some(({ ends }) => ends === null)) return;
     // What the source has deleted or lost since will never come.

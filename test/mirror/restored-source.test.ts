@@ -61,6 +61,24 @@ test.each([
   expect(b.mirrors.list()[0].problems[0].detail).toContain(sourceHasLost);
 });
 
+test.each(["the target restarts", "the source is as long again"])(
+  "a stopped copy claims no new records when %s",
+  async (event) => {
+    const { world, a, b } = await parted({ lost: "pqr", taken: "w" });
+    const writtenAt = world.now();
+    a.isCutOff = false;
+    await world.run(4_000);
+    if (event === "the target restarts") {
+      b.kill(b.cluster.nodes[0]);
+      await world.until(b.start(b.cluster.nodes[0]));
+    } else await write(a, "x", "y");
+    await world.run(6_000);
+    const { completeAt, problems } = b.mirrors.list()[0];
+    expect(completeAt).toBeLessThan(writtenAt);
+    expect(problems[0].detail).toContain(sourceHasLost);
+  },
+);
+
 test("what a copy has let expire neither holds up a switch nor makes a tail", async () => {
   const { world, a, b } = await mirrored();
   await expire(b, 2);
