@@ -6,6 +6,7 @@ import type { Client } from "../../../edge/client/client.ts";
 import { unless } from "../../jobs/client-errors.ts";
 import { topicOfView } from "../../views/table.ts";
 import { namesOf } from "./changelog-format.ts";
+import { claimOf } from "./view-row.ts";
 
 /** Resolves with the topics that were deleted. Rejects with RivuletError. */
 export async function resetApp(client: Client, app: string): Promise<string[]> {
@@ -16,7 +17,12 @@ export async function resetApp(client: Client, app: string): Promise<string[]> {
   // Ends a transaction that its last owner left open.
   for (let shard = 0; shard < (changelog?.partitions ?? 0); shard++)
     await client.raiseFence(names.fence(shard));
-  const topics = await viewTopicsOf(client, app);
+  const topics: string[] = [];
+  for (const name of await viewTopicsOf(client, app)) {
+    // Anybody's view may name the app. Its own are among those that it may read.
+    const claim = await claimOf(client, name).catch(unless("topic_authorization_failed"));
+    if (claim?.app === app) topics.push(name);
+  }
   for await (const { name } of client.admin.listTopics({ prefix: names.repartition("") }))
     topics.push(name);
   if (changelog !== null) topics.push(changelog.name);

@@ -256,10 +256,8 @@ test("an app needs no more rights than the manual names, and a ticket for a view
   await node.allow("shop", "read", "group", "bank*");
   await node.allow("shop", "write", "transactional_id", "bank-*");
   await connect(node.url, { token: node.admin }).send("products", priced({ mug: 5 }));
-  const task = rig.run({
-    graph: shop().graph,
-    client: connect(node.url, { token: await node.keyOf("shop") }),
-  });
+  const client = connect(node.url, { token: await node.keyOf("shop") });
+  const task = rig.run({ graph: shop().graph, client });
   await dealtWith(task, 1);
 
   const made = await node.send(node.admin, "POST /v1/tickets", { topic: "view.products" });
@@ -272,6 +270,13 @@ test("an app needs no more rights than the manual names, and a ticket for a view
     expect((await node.send(null, `GET /v1/${path}/tail?ticket=${ticket}`)).status).toBe(403);
   await task.stop();
   expect(task.lines).toEqual([expect.stringMatching(/^Running/)]);
+
+  // A stranger's view that names the app does not stop its reset.
+  const claim = { key: "app", value: { app: "bank" } };
+  await connect(node.url, { token: node.admin }).send("view.forged", claim);
+  await node.allow("shop", "describe", "topic", "*");
+  for (const name of ["bank-*", "view.products"]) await node.allow("shop", "delete", "topic", name);
+  expect(await resetApp(client, "bank")).toEqual(["view.products", "bank-changelog"]);
 }, 30_000);
 
 if (chromiumPath === null) console.warn("SKIPPED: the live view's page needs chromium");
