@@ -125,7 +125,13 @@ export class Audit {
 
   /** A change is committed. `change`: "api_key.add"; `details`: JSON without secrets. */
   changed(by: Caller, change: string, details: object): void {
-    this.#write(changeOf(by, change, details));
+    // Hundreds may have passed wouldFlood() together, each with a URL of 16 KiB.
+    const isCrowding = this.#shareOf(by.principal) > shareMax.allowed;
+    const kept = Object.entries(details).map(([name, value]: [string, unknown]) => {
+      const isCut = isCrowding && (name === "path" || name === "query");
+      return [name, isCut ? String(value).slice(0, textCharsMax) : value] as const;
+    });
+    this.#write(changeOf(by, change, Object.fromEntries(kept)));
   }
 
   /** Of a delegation token. Bounded: it needs no right. */
@@ -176,15 +182,9 @@ export class Audit {
 
   #tallyOf(principal: string): Tally {
     this.#timer ??= this.#world.setTimer(minuteMs, () => this.flush());
+    const none = { denials: 0, logins: 0, moves: 0, tokens: 0 };
     if (!this.#tallies.has(principal))
-      this.#tallies.set(principal, {
-        denials: 0,
-        logins: 0,
-        moves: 0,
-        tokens: 0,
-        allowed: new Set(),
-        counted: new Map(),
-      });
+      this.#tallies.set(principal, { ...none, allowed: new Set(), counted: new Map() });
     return this.#tallies.get(principal)!;
   }
 }

@@ -141,3 +141,14 @@ test("logging in again and again makes few lines, and all logins are counted", a
   expect(topic.events).toHaveLength(121);
   expect(topic.events.reduce((sum, { data }) => sum + (data.count ?? 1), 0)).toBe(15_000);
 });
+
+test("changes with long URLs that finish together push no event out of the queue", async () => {
+  const { world, topic, security } = inVirtualTime(true);
+  const customer = { ...anonymous, principal: "User:shop" };
+  const details = { path: "/v1/topics/t", query: "\\".repeat(16_000) };
+  for (let i = 0; i < 1_000; i += 1) security.audit.changed(customer, "ensureTopic", details);
+  expect(security.authorize(admin, "delete", named("t"))).toBe(true);
+  await world.run(1_000);
+  expect(topic.events).toHaveLength(1_001);
+  expect(topic.events[0]).toMatchObject({ data: { details } });
+});
