@@ -88,10 +88,10 @@ async function handleLease(call: RouteContext): Promise<HttpAnswer> {
     (await takeGroupTurn(call, weightOfTopics(call, topics, leaseWeight))) ??
     (await settle(call, body.value));
   if ("ok" in failed) return call.refuse(failed);
-  // Only now: a debt may outlast the leases that it came to settle.
-  if (throttled !== null) return call.refuse(doubted(throttled));
   const refused = (why: Refusal) =>
     call.refuse(settlementsOf(body.value).length > 0 ? doubted(why) : why);
+  // Only now: a debt may outlast the leases that it came to settle.
+  if (throttled !== null) return refused(throttled);
   const wait = new LongPoll(call, waitMs);
   const request = {
     groupId: call.group,

@@ -143,7 +143,9 @@ test("a lease that is refused in debt settles what it brings", async () => {
   const topics = ["leased"];
   const { post, lift } = await debtor("leased");
   const [{ lease }] = (await post("lease", { topics, waitMs: 20_000 })).records;
-  expect(await post("lease", { topics, ack: [lease] })).toMatchObject({ status: 429 });
+  expect(await post("lease", { topics })).toMatchObject({ status: 429, sideEffects: "none" });
+  const doubted = { status: 429, sideEffects: "unknown" };
+  expect(await post("lease", { topics, ack: [lease] })).toMatchObject(doubted);
   expect(await post("extend", { leases: [lease] })).toMatchObject({ settled: 0 });
   await lift();
   expect(await post("lease", { topics, ack: [lease] })).toMatchObject({
