@@ -216,6 +216,16 @@ test.each(["positions/end", "positions", "assignments", "subscription"])(
   },
 );
 
+test("an assigned partition that its topic's successor lacks holds up no other", async () => {
+  await ask(`POST ${v3}/topics`, { topic_name: "shrunk", partitions_count: 2 });
+  const own = await instance("shrunk");
+  const partitions = [0, 1].map((partition) => ({ topic: "shrunk", partition }));
+  await own.ask("POST /assignments", { partitions });
+  await ask(`DELETE ${v3}/topics/shrunk`);
+  await produce("shrunk", 1);
+  expect(await own.records()).toMatchObject([{ value: 1 }]);
+});
+
 test("validate_only adds no partitions", async () => {
   await broker.createTopic("tried");
   const told = await ask(`PATCH ${v3}/topics/tried`, { partitions_count: 2, validate_only: true });

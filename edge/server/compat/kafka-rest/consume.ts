@@ -7,6 +7,7 @@
 // answer has gone out, so records come again if the node dies or the caller hangs up before. Left to others: one page
 // (record-page.ts).
 
+import { catchUpWith } from "../../../../src/broker/late-metadata.ts";
 import { encodeUtf8 } from "../../../../src/bytes/unicode.ts";
 import { codes, Fault, faultOf, granted, refusalOf, type Refusal } from "../../../../src/errors.ts";
 import { limits } from "../../../../src/limits.ts";
@@ -174,7 +175,7 @@ class Polling {
     return { epoch: member.epoch, held: member.held };
   }
 
-  /** A partition without a position begins where the group stands. */
+  /** A partition without a position begins where the group stands. One that is gone is passed over. */
   async #assigned(
     { settings: { from } }: Instance,
     partitions: readonly Place[],
@@ -183,9 +184,12 @@ class Polling {
     const { http } = this.#consumer;
     granted(http.forbiddenTopics("read", new Set(partitions.map(({ topic }) => topic))));
     const placed = new Set(held.map(keyOf));
-    const missing = partitions.flatMap((one) => {
-      const topicId = http.services.broker.topics.named(one.topic)?.topicId;
-      return topicId === undefined || placed.has(keyOf(one)) ? [] : [{ ...one, topicId }];
+    const { topics, records } = http.services.broker;
+    const unplaced = partitions.filter((one) => !placed.has(keyOf(one)) && topics.named(one.topic));
+    granted(await catchUpWith(http.services.broker, unplaced));
+    const missing = unplaced.flatMap((one) => {
+      const view = topics.named(one.topic);
+      return view && one.partition < view.partitions ? { ...one, topicId: view.topicId } : [];
     });
     if (missing.length === 0) return held;
     const told = await committedAt(http, missing);
@@ -197,7 +201,6 @@ class Polling {
       const detail = `Group ${http.group} has committed no offset for ${keyOf(unset[0])}, and auto.offset.reset is none`;
       throw new Fault("no_committed_offset", detail);
     }
-    const { records } = http.services.broker;
     const online = unset.filter(({ topic, partition }) => !records.isOffline(topic, partition));
     if (online.length < unset.length) this.#roundMs = againMs;
     // With nothing else to read it waits for a leader, and is told if none comes.

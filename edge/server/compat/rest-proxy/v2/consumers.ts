@@ -177,9 +177,8 @@ async function getAssignment(call: RestCall) {
   const consumer = consumerOf(call);
   const instance = await consumer.get();
   const own = assignmentOf(instance, await consumer.standingOf(instance));
-  return reply(call.http, {
-    partitions: own.map(({ topic, partition }) => ({ topic, partition })),
-  });
+  const partitions = own.map(({ topic, partition }) => ({ topic, partition }));
+  return reply(call.http, { partitions });
 }
 
 const assignmentOf = ({ reads }: Instance, { held }: Standing): readonly Place[] =>
