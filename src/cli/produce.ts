@@ -17,7 +17,6 @@ import {
   isObject,
   segment,
   Unreachable,
-  urlsOf,
   type Answer,
 } from "./client.ts";
 import type { Invocation } from "./commands.ts";
@@ -27,7 +26,7 @@ import { Interrupted, interruptibleInput } from "./interruptible-input.ts";
 import { lineGroups } from "./lines.ts";
 import { recordOfLine, wrapped, type LineFormat } from "./record-line.ts";
 import { lineFormatOf } from "./schema-properties.ts";
-import { answeringFirst } from "./target.ts";
+import { nextAnswering } from "./target.ts";
 
 /** Half of the default max.message.bytes: a batch of short lines is never too large for a topic of default limits. */
 const batchCharsMax = 512 * 1024;
@@ -47,8 +46,8 @@ interface Batch {
 
 interface Sender {
   client: Client;
-  /** In the order in which the client tries them. */
-  urls: readonly string[];
+  /** What the client was made of. */
+  target: Invocation["options"];
   readonly path: string;
   readonly call: Invocation;
   /** Ctrl-C: what is under way is tried once more, and not waited for. */
@@ -70,7 +69,7 @@ export async function produce(call: Invocation): Promise<number> {
   const interrupt = listenForInterrupt(systemWorld);
   const sender: Sender = {
     client: new Client(options),
-    urls: urlsOf(options.url),
+    target: options,
     path: `/v1/topics/${segment(positionals[0])}/records`,
     call,
     interrupted: interrupt.signal,
@@ -268,10 +267,8 @@ async function sendUntilAnswered(sender: Sender, batch: Batch): Promise<Outcome>
 
 /** By itself the client leaves only a node that does not answer. One that has lost its peers does, and so does its proxy. */
 async function turnToNextNode(sender: Sender): Promise<void> {
-  const [first, ...others] = sender.urls;
-  const target = await answeringFirst({ ...sender.call.options, url: [...others, first].join() });
-  sender.urls = urlsOf(target.url);
-  sender.client = new Client(target);
+  sender.target = await nextAnswering(sender.target);
+  sender.client = new Client(sender.target);
 }
 
 async function pauseUnlessInterrupted({ call, interrupted }: Sender, ms: number): Promise<void> {

@@ -43,9 +43,15 @@ export async function withTarget({ options, origins, terminal }: Invocation): Pr
   return await answeringFirst({ ...aimed, token, ca, fetch: fetchTrusting(ca) });
 }
 
+/** For leaving the node in front: it is tried last. */
+export function nextAnswering(options: Options): Promise<Options> {
+  const [first, ...others] = options.url.split(",");
+  return answeringFirst({ ...options, url: [...others, first].join() });
+}
+
 /** Of several URLs, the first that answers goes in front. A request passes over a node that refuses the connection, but waits
  *  20 s for one that hangs or whose machine is off (client.ts), and a write cannot go on to the next then. */
-export async function answeringFirst(options: Options): Promise<Options> {
+async function answeringFirst(options: Options): Promise<Options> {
   if (!options.url.includes(",")) return options;
   const { Client, urlsOf } = await import("./client.ts");
   const urls = urlsOf(options.url);
