@@ -28,10 +28,8 @@ export async function copyAcls(
   theirs: readonly Acl[],
   { topics, groupIds }: { topics: readonly TopicState[]; groupIds: readonly string[] },
 ): Promise<void> {
-  const {
-    security,
-    mirror: { name: mirror },
-  } = parts;
+  const { security } = parts;
+  const mirror = parts.mirror.name;
   const arrived = [...security.rows(mirroredAclTable)];
   // A deleted mirror's go with their topic. A group of the same name may be another source's: its ACLs are taken over only
   // where this source has them too.

@@ -47,7 +47,7 @@ interface Copy {
   readonly sourceEnds: SourceTopic["ends"];
   /** The source's ends of this round or an earlier one, kept until the copy is that far. */
   readonly goal: SourceTopic["ends"];
-  /** One side has, so `ends` do not tell what is here. */
+  /** One side has lost records, so `ends` do not tell what is here. */
   readonly hasLost: boolean;
   /** A step of a switch is next, and groups must be in their places for it. */
   readonly isDue: boolean;

@@ -214,18 +214,16 @@ export class TestCluster extends TestClient implements AsyncDisposable {
     if (replicas?.length === 1) await broker?.records.currentBounds(topic, [partition]);
   }
 
-  /** Resolves when every node has its vote in the cluster's metadata. */
+  /** Resolves when every node has its vote in the cluster's metadata, and those that run know it. */
   async formed(): Promise<void> {
     await soon("the cluster to form", () => {
       const controllers = this.nodes.map(({ running }) => running?.broker.controller);
       const leader = controllers.find((controller) => controller?.leads);
       if (leader === undefined) return null;
       // A follower needs the former voters until it has applied the change, which its leader does first.
-      const { nodes } = leader.state;
       const isKnown = this.nodes
-        .filter(({ id, isRunning }) => isRunning && nodes.has(id))
-        .map(({ running }) => running!.broker.controller)
-        .every(({ replica }) => isFormed(leader.state, replica.members));
+        .filter(({ id, isRunning }) => isRunning && leader.state.nodes.has(id))
+        .every(({ running }) => isFormed(leader.state, running!.broker.controller.replica.members));
       return isKnown ? true : null;
     });
   }

@@ -25,7 +25,7 @@ import type { Task } from "./task.ts";
 import { claimView, definitionOf, viewRecord } from "./view-row.ts";
 import { withDeadline } from "./waiting.ts";
 
-/** Nothing of the epoch counts; the search for a record at fault, if there is one, goes on. */
+/** Nothing of the epoch counts; the search for the record at fault goes on. */
 export class EpochRefused extends Error {}
 
 interface Parts {

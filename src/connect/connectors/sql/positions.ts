@@ -53,12 +53,8 @@ export class Positions {
     const positions: Position[] = [];
     for (const partition of context.partitions) {
       const key = [context.name, partition.topicId, partition.partition];
-      await runAlone(database, insert, [
-        ...key,
-        context.rewinds,
-        partition.topic,
-        partition.offset,
-      ]);
+      const row = [...key, context.rewinds, partition.topic, partition.offset];
+      await runAlone(database, insert, row);
       const [rewinds, next] = (await select(database, latest, key)).rows[0].map(Number);
       positions.push({ ...partition, key: [...key, rewinds], next });
     }
