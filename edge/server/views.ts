@@ -105,7 +105,7 @@ async function listViews(call: RouteContext<typeof listFields>): Promise<HttpAns
   const { after, limit = listFields.limit.schema.default } = call.query;
   const wanted = {
     prefix: viewTopicPrefix,
-    after: topicOfView(after ?? ""),
+    after: viewTopicPrefix + (after ?? ""),
     limit,
     internal: false,
   };

@@ -279,6 +279,15 @@ test("an app needs no more rights than the manual names, and a ticket for a view
   expect(await resetApp(client, "bank")).toEqual(["view.products", "bank-changelog"]);
 }, 30_000);
 
+test("the list of views goes on behind a topic with capitals", async () => {
+  await using rig = await Rig.start();
+  await rig.client.admin.createTopic("view.Z");
+  await rig.client.send("view.a", { key: "app", value: { app: "bank" } });
+  const page = async (query: string) => (await rig.broker.fetch(`/v1/views?${query}`)).json();
+  expect(await page("limit=1")).toEqual({ items: [], next: "Z" });
+  expect(await page("after=Z")).toEqual({ items: [{ name: "a", app: "bank" }], next: null });
+});
+
 if (chromiumPath === null) console.warn("SKIPPED: the live view's page needs chromium");
 
 test.skipIf(chromiumPath === null)(
