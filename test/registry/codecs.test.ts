@@ -444,7 +444,7 @@ describe("ProtoJSON", () => {
   });
 });
 
-test.each(["[\\P{Cntrl}]", "\\p{InGreek}", "\\Qa\\E", "[\\p{Print}&&[^a]]"])(
+test.each(["[\\P{Cntrl}]", "\\p{InGreek}", "\\Qa\\E", "[\\p{Print}&&[^a]]", "[\\p{Print}&&\\S]"])(
   "Java's pattern %s is not taken for plain letters",
   (pattern) => {
     const codec = jsonCodec({ type: "JSON", text: JSON.stringify({ pattern }), references: [] });

@@ -236,7 +236,8 @@ function withoutJavaEscapes(source: string): string {
   return braced.replace(/[[\]]|\\[AZz]|\\[pP]\{\w+\}/g, (found) => {
     if (found.length === 1) isInClass = found === "[";
     const [ranges, not] = [posixClasses.get(found.slice(3, -1)), found[1] === "P" ? "^" : ""];
-    if (isInClass) return ranges && !not ? ranges : found;
+    // Java's intersection would be read as a union.
+    if (isInClass) return ranges && !not && !source.includes("&&") ? ranges : found;
     return ranges ? `[${not}${ranges}]` : (anchors.get(found) ?? found);
   });
 }
