@@ -14,6 +14,7 @@ import { join } from "node:path";
 import { createMemoryStore } from "../journal/memory-store.ts";
 import { startNode, type NodeOptions, type RunningNode } from "../node/node.ts";
 import { version } from "../version.ts";
+import { sparePort } from "./spare-port.ts";
 import { checkOptions } from "./start-options.ts";
 import { pageOrigins } from "./surroundings.ts";
 import type { TestJobOptions } from "./test-jobs.ts";
@@ -43,7 +44,8 @@ export async function startBroker(options: TestBrokerOptions = {}): Promise<Test
   checkOptions("broker", options);
   const setup = setupOf(options);
   try {
-    return new TestBroker(setup, await startOn(setup, options.port ?? 0));
+    const port = options.port || (await sparePort());
+    return new TestBroker(setup, await startOn(setup, port, await sparePort()));
   } catch (fault) {
     if (setup.scratch !== null) rmSync(setup.scratch, { recursive: true, force: true });
     throw fault;
@@ -72,7 +74,7 @@ function setupOf(options: TestBrokerOptions): Setup {
 async function startOn(
   { storage, settings, jobs, corsOrigins }: Setup,
   port: number,
-  kafkaPort = 0,
+  kafkaPort: number,
 ): Promise<RunningNode> {
   const http = { host: "127.0.0.1", port, loopback: true };
   const listen = { host: "127.0.0.1", port: kafkaPort };
@@ -93,7 +95,7 @@ export class TestBroker extends TestClient implements AsyncDisposable {
     this.#node = node;
   }
 
-  /** "http://127.0.0.1:40123" */
+  /** "http://127.0.0.1:20123" */
   override get url(): string {
     return this.#node.url;
   }
@@ -102,7 +104,7 @@ export class TestBroker extends TestClient implements AsyncDisposable {
     return this.#node.port;
   }
 
-  /** What a Kafka client takes as `bootstrap.servers`: "127.0.0.1:40124". */
+  /** What a Kafka client takes as `bootstrap.servers`: "127.0.0.1:20124". */
   get kafka(): string {
     return this.#node.kafka ?? "";
   }

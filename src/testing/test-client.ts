@@ -17,7 +17,7 @@ const lookMs = 25;
 const timeoutMsDefault = 15_000;
 
 export abstract class TestClient {
-  /** "http://127.0.0.1:40123" */
+  /** "http://127.0.0.1:20123" */
   abstract get url(): string;
 
   /** A request to the broker: the path begins with a slash. */

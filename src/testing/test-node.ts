@@ -6,15 +6,16 @@
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { serve, type Served, type ServeOptions } from "../../edge/serve.ts";
+import { serve } from "../../edge/serve.ts";
 import { createMemoryStore } from "../journal/memory-store.ts";
 import type { Store } from "../journal/store.ts";
 import type { MemoryMeeting } from "../node/memory-peers.ts";
 import { startNode, type NodeOptions, type RunningNode } from "../node/node.ts";
 import type { Peer } from "../transport/transport.ts";
 import { version } from "../version.ts";
-import { systemWorld, type World } from "../world.ts";
+import type { World } from "../world.ts";
 import { doorOf, Life, storeOf, transportOf, worldOf } from "./life.ts";
+import { sparePort } from "./spare-port.ts";
 import type { TestJobOptions } from "./test-jobs.ts";
 import { TestClient } from "./test-client.ts";
 
@@ -55,7 +56,7 @@ export class TestNode extends TestClient {
     return this.#identity?.nodeId ?? 0;
   }
 
-  /** "http://127.0.0.1:40123", the same in every life. */
+  /** "http://127.0.0.1:20123", the same in every life. */
   override get url(): string {
     return `http://127.0.0.1:${this.#port}`;
   }
@@ -92,11 +93,8 @@ export class TestNode extends TestClient {
     const { meeting, place, settings, region, jobs, corsOrigins } = this.#parts;
     const life = new Life();
     this.#life = life;
-    // A member tells others its URL before its door is open: the port is bound first, so that nobody else takes it.
-    let port = this.#port === 0 ? await bind(this.#parts.port) : null;
-    // Still ours if the start fails before its door.
-    await using _ = { [Symbol.asyncDispose]: async () => await port?.served.stop({ graceMs: 0 }) };
-    this.#port = port?.served.port ?? this.#port;
+    this.#port ||= this.#parts.port || (await sparePort());
+    this.#kafkaPort ||= await sparePort();
     const network = meeting.at(place);
     const started = await startNode({
       storage: this.#storage(life, peers),
@@ -108,13 +106,7 @@ export class TestNode extends TestClient {
       },
       peer: { ...meeting.place(place, join), region },
       network: { ...network, transport: (self) => transportOf(life, network.transport(self)) },
-      serve: (options) => {
-        const door = doorOf(life, options.door);
-        // A start that is repeated has closed it.
-        const bound = port;
-        port = null;
-        return bound === null ? serve({ ...options, door }) : bound.open(door);
-      },
+      serve: (options) => serve({ ...options, door: doorOf(life, options.door) }),
       version,
       settings,
       jobs,
@@ -125,7 +117,6 @@ export class TestNode extends TestClient {
       throw new Error(`Cannot start: process ${started.heldBy?.pid ?? "?"} uses ${this.dir ?? ""}`);
     this.#node = started;
     this.#identity = started.identity;
-    this.#kafkaPort = Number(started.kafka?.split(":").at(-1) ?? 0);
   }
 
   /** As kill -9. Idempotent. */
@@ -163,20 +154,3 @@ export class TestNode extends TestClient {
     return { dir, through: (store) => storeOf(life, store) };
   }
 }
-
-/** A bound port whose door comes later. */
-async function bind(port: number) {
-  let opened: ServeOptions["door"] | undefined;
-  const door: ServeOptions["door"] = {
-    answer: (request) => opened?.answer(request) ?? closed,
-    close: () => opened?.close(),
-  };
-  const served = await serve({ door, world: systemWorld, host: "127.0.0.1", port });
-  const open = (own: ServeOptions["door"]): Promise<Served> => {
-    opened = own;
-    return Promise.resolve(served);
-  };
-  return { served, open };
-}
-
-const closed = { status: 503, headers: {}, body: "The node is starting" };

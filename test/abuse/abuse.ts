@@ -13,7 +13,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { localKeyFile } from "../../src/node/local-key.ts";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import { usageOf } from "../bench/process-usage.ts";
 import { quantile, tableLines, type BenchRow } from "../bench/report.ts";
 import { startNodeProcess, type NodeProcess } from "../durability/node-process.ts";

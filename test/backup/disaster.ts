@@ -12,7 +12,7 @@ import { parseArgs } from "node:util";
 import { CompressionTypes, Kafka, logLevel, Partitioners, type Producer } from "kafkajs";
 import { seaweedPrograms, startSeaweed } from "../connect/servers/s3.ts";
 import { startNodeProcess, type NodeProcess } from "../durability/node-process.ts";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 
 const { values: flags } = parseArgs({
   options: {

@@ -8,7 +8,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import { baseOffsetAt } from "../../src/records/batch-layout.ts";
 import { hasKafka, kafkaClasses, startKafka } from "../clients/apache-kafka.ts";
 import { keyedBatch, type Pair } from "../compaction/keyed-log.ts";

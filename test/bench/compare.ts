@@ -7,7 +7,7 @@
 // believe such a difference, run it from the other checkout too.
 
 import { join, resolve } from "node:path";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import { startNodeProcess, type NodeProcess } from "../durability/node-process.ts";
 import { load } from "./http-load.ts";
 import {

@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import { kafkaVersion, startKafkaNodes } from "../clients/apache-kafka.ts";
 import { startNodeProcess } from "../durability/node-process.ts";
 import { WireClient } from "../kafka/wire-client.ts";

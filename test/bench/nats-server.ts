@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { answers } from "../clients/apache-kafka.ts";
 import { until } from "../node/cluster-processes.ts";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import type { Server } from "./kafka-servers.ts";
 
 const local = (port: number): string => `127.0.0.1:${port}`;

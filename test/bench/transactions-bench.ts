@@ -11,7 +11,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { connect } from "../../edge/client/client.ts";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import { flushesInRow } from "../atomic/crashes.ts";
 import { kafkaClasses, kafkaVersion, startKafka } from "../clients/apache-kafka.ts";
 import { startNodeProcess } from "../durability/node-process.ts";

@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 import { startBroker } from "../../src/testing/index.ts";
 import { programClasses } from "../clients/java-programs.ts";
 import { java, needed, Program } from "../estate/program.ts";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import { eventually, scratchFolder } from "./rest.ts";
 
 // The file connector is a release behind the worker, and wants a class of the older clients that come with Debezium.

@@ -6,7 +6,7 @@ import { connect } from "../../edge/client/client.ts";
 import { startNodeProcess } from "../durability/node-process.ts";
 import { ClusterProcesses, untilThreeVoters } from "../node/cluster-processes.ts";
 import { onDeno, SecureMember } from "../tls/secure-cluster.ts";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import { connectAt, eventually, plugins, scratchFolder } from "./rest.ts";
 
 const counter = (topic: string, more = {}) => {

@@ -4,7 +4,7 @@
 
 import { join } from "node:path";
 import { spawn, type ChildProcess } from "node:child_process";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 
 const root = join(import.meta.dirname, "..", "..");
 const readyMsMax = 60_000;
@@ -38,9 +38,8 @@ export async function startNodeProcess(options: NodeProcessOptions): Promise<Nod
   const [program, ...before] = options.command ?? [process.execPath, join(root, "src", "main.ts")];
   const given = options.args ?? [];
   const ports: string[] = [];
-  // A member chooses its ports some time before it binds them.
   for (const door of ["--http", "--kafka"].filter((one) => !given.includes(one)))
-    ports.push(door, `127.0.0.1:${given.includes("--peer") ? await sparePort() : 0}`);
+    ports.push(door, `127.0.0.1:${await sparePort()}`);
   if (!given.includes("--registry")) ports.push("--registry", "off");
   const args = [...before, "start", "--data", options.data, ...ports];
   const child = spawn(program, [...args, ...given], {

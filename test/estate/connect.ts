@@ -7,7 +7,7 @@
 
 import { appendFile } from "node:fs/promises";
 import { join } from "node:path";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import { programClasses } from "../clients/java-programs.ts";
 import { Flow, fromTopic, type Inlet, type Outlet } from "./flow.ts";
 import { postgresPrograms, startPostgres } from "./postgres.ts";

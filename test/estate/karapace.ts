@@ -7,7 +7,7 @@
 
 import { deepStrictEqual, rejects } from "node:assert";
 import { resolve } from "node:path";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import { range } from "./flow.ts";
 import { needed } from "./program.ts";
 import { runTrial, say, type Trial } from "./trial.ts";

@@ -7,7 +7,7 @@
 
 import { join } from "node:path";
 import { ConfigResourceTypes, Kafka, logLevel, type Admin } from "kafkajs";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import { kafkaClasses, startKafka } from "../clients/apache-kafka.ts";
 import { programClasses } from "../clients/java-programs.ts";
 import { Flow, fromTopic, recordOf, toTopic, type Inlet, type Outlet } from "./flow.ts";

@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import * as fc from "fast-check";
 import { apis } from "../../src/kafka/api-table.ts";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import { usageOf } from "../bench/process-usage.ts";
 import { startNodeProcess } from "../durability/node-process.ts";
 import { batchOf } from "../partition/batches.ts";

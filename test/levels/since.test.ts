@@ -11,7 +11,7 @@ import { parseAddress } from "../../src/address.ts";
 import { apis } from "../../src/kafka/api-table.ts";
 import { startNode } from "../../src/node/node.ts";
 import { startNodeProcess } from "../durability/node-process.ts";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 
 const keysOfLevel2 = [
   0, 1, 2, 3, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29,

@@ -12,7 +12,7 @@ import { parseArgs } from "node:util";
 import { thisProgram } from "../../src/levels.ts";
 import { MixedWorkload } from "../nemesis/mixed-workload.ts";
 import { ClusterProcesses, until, untilThreeVoters } from "../node/cluster-processes.ts";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 
 /** Version 0.2.0, of level 3. The one before is 6834c090: 0.1.0, of level 2. */
 const lastRelease = "adef7c30";

@@ -8,7 +8,7 @@ import { startBroker } from "../../src/testing/index.ts";
 import { runLine } from "../cli/memory-terminal.ts";
 import { startNodeProcess, type NodeProcessOptions } from "../durability/node-process.ts";
 import { until } from "../node/cluster-processes.ts";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 
 const root = join(import.meta.dirname, "../..");
 const runtimes = {

@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import {
   startNodeProcess,
   type NodeProcess,

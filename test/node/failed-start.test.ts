@@ -4,16 +4,16 @@ import { expect, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort } from "../../src/node/free-port.ts";
 import { startNode } from "../../src/node/node.ts";
 import { Freshness } from "../../src/security/freshness.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 
 test("a member whose doors do not open stops asking whether its keys are up to date", async () => {
   const dir = mkdtempSync(join(tmpdir(), "rivulet-failed-start-"));
   using _folder = { [Symbol.dispose]: () => rmSync(dir, { recursive: true, force: true }) };
   using closed = spyOn(Freshness.prototype, "close");
   const http = { host: "127.0.0.1", port: 0, loopback: true };
-  const listen = { ...http, port: await freePort(http.host) };
+  const listen = { ...http, port: await sparePort() };
   const unset = { advertisePeer: null, advertiseHttp: null, region: null, secret: null, tls: null };
   const taken = new Error("The port is taken");
   const fault = await startNode({

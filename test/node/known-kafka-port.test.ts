@@ -7,7 +7,7 @@ import { serve } from "../../edge/serve.ts";
 import { kafkaPortTaken } from "../../src/cli/kafka-options.ts";
 import { Fault } from "../../src/errors.ts";
 import { createMemoryStore } from "../../src/journal/memory-store.ts";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import { startNode } from "../../src/node/node.ts";
 
 const inMemory = () => ({

@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { runLine } from "../cli/memory-terminal.ts";
-import { sparePorts } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import { until } from "./cluster-processes.ts";
 
 const main = join(import.meta.dir, "../../src/main.ts");
@@ -16,7 +16,7 @@ const pidOf = (n: number): number =>
   (JSON.parse(readFileSync(join(data, `${n}`, "lock.json"), "utf8")) as { pid: number }).pid;
 
 test("two nodes are one machine, come back when both are killed, and end with their parent", async () => {
-  const port = await sparePorts(6);
+  const port = await sparePort(6);
   const urls = [port, port + 1].map((one) => `http://127.0.0.1:${one}`);
   const flags =
     `--nodes 2 --machine m --kafka off --registry :${port + 4} --http :${port} --peer :${port + 2}`.split(

@@ -10,7 +10,7 @@ import { tables } from "../../src/node/table-loss.ts";
 import { systemWorld } from "../../src/world.ts";
 import { runArgs } from "../cli/memory-terminal.ts";
 import { startNodeProcess } from "../durability/node-process.ts";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import { ClusterProcesses, until, untilThreeVoters } from "./cluster-processes.ts";
 
 setDefaultTimeout(120_000);

@@ -11,7 +11,7 @@ import {
   untilThreeVoters,
   type ClusterMember,
 } from "./cluster-processes.ts";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import { readTopic } from "../../src/testing/records.ts";
 import { startNodeProcess } from "../durability/node-process.ts";
 

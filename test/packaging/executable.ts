@@ -17,7 +17,7 @@ import { thisPlatform } from "../../edge/deploy/platforms.ts";
 import { version } from "../../src/version.ts";
 import { startNodeProcess, type NodeProcess } from "../durability/node-process.ts";
 import { until, untilThreeVoters } from "../node/cluster-processes.ts";
-import { sparePort, sparePorts } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 
 const { values } = parseArgs({ options: { file: { type: "string" }, only: { type: "string" } } });
 const built = values.file ?? (await buildExecutable(thisPlatform())).path;
@@ -294,7 +294,7 @@ const checks: Readonly<Record<string, () => Promise<void>>> = {
     await rivulet(["produce", "t", "--data", "secure"], "hello\n");
     const tls = { rejectUnauthorized: false };
     assert.equal((await fetch(`${secure.url}/v1/topics`, { tls })).status, 401);
-    const port = await sparePorts(4);
+    const port = await sparePort(4);
     const [peer, http] = [`127.0.0.1:${port}`, `127.0.0.1:${port + 2}`];
     await using machine = await start(
       "machine",

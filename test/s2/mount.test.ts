@@ -9,7 +9,7 @@ import { Reading, type ReadBatch } from "../../src/s2/reading.ts";
 import { S2 } from "../../src/s2/s2.ts";
 import { startCluster } from "../../src/testing/index.ts";
 import { systemWorld, withWallClock } from "../../src/world.ts";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import { startSecureNode } from "../security/secure-node.ts";
 
 const basin = "my-basin";

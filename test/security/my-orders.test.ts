@@ -8,7 +8,7 @@ import { chromium } from "playwright-core";
 import { bundle } from "../../edge/client/pack.ts";
 import { runLine } from "../cli/memory-terminal.ts";
 import { chromiumPath } from "../console/browser/visit.ts";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import { startSecureNode, type SecureNode } from "./secure-node.ts";
 
 const root = join(import.meta.dirname, "../..");

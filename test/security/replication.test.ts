@@ -9,7 +9,7 @@ import { facts, type AuthOptions } from "../../src/security/auth-mode.ts";
 import { Freshness } from "../../src/security/freshness.ts";
 import { untilThreeVoters } from "../node/cluster-processes.ts";
 import { until } from "../world/real-time.ts";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { startSecureNode } from "./secure-node.ts";
 

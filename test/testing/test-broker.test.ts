@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startBroker, startCluster } from "../../src/testing/index.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import { ownTmpdir } from "./own-tmpdir.ts";
 
 for (const storage of ["memory", "disk"] as const) {
@@ -125,11 +126,23 @@ test.each([startBroker, startCluster])(
   "%p that fails leaves no folder and no port",
   async (start) => {
     using own = ownTmpdir();
-    const free = listen(0);
-    const options = { storage: "disk", port: free.port, settings: { nope: "1" } } as const;
-    free.stop();
+    const options = { storage: "disk", port: await sparePort(), settings: { nope: "1" } } as const;
     expect(await start(options).catch(String)).toContain("Cannot set nope");
     expect(own.folders()).toEqual([]);
     listen(options.port).stop();
   },
 );
+
+test.each([startBroker, startCluster])(
+  "%p takes no port that the kernel gives away during a restart",
+  async (start) => {
+    await using started = await start();
+    for (const address of [started.url, ...started.kafka.split(",")])
+      expect(Number(address.split(":").at(-1))).toBeLessThan(32_768);
+  },
+);
+
+test("spare ports differ, also when many ask at once", async () => {
+  const ports = await Promise.all(Array.from({ length: 150 }, () => sparePort()));
+  expect(new Set(ports).size).toBe(150);
+});

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { Kafka, logLevel, Partitioners } from "kafkajs";
 import { parseTier } from "../../src/tier/tier-option.ts";
 import { startNodeProcess, type NodeProcess } from "../durability/node-process.ts";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 
 const [bucket, kills = "6", runtime] = process.argv.slice(2);
 const tier = `${bucket}/${crypto.randomUUID()}`;

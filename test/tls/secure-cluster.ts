@@ -10,7 +10,7 @@ import {
   type NodeProcess,
   type NodeProcessOptions,
 } from "../durability/node-process.ts";
-import { sparePort } from "../world/spare-port.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 
 const root = join(import.meta.dirname, "..", "..");
 export const onDeno = [

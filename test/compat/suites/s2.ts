@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { sparePort } from "../../world/spare-port.ts";
+import { sparePort } from "../../../src/testing/spare-port.ts";
 import { checkOut, mustRun } from "../sources.ts";
 import { vitest, type Suite } from "../suite.ts";
 

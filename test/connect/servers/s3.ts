@@ -3,7 +3,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { AwsClient } from "aws4fetch";
-import { sparePort } from "../../world/spare-port.ts";
+import { sparePort } from "../../../src/testing/spare-port.ts";
 import { fromConda, type Found } from "./packages.ts";
 import { newPlace, ServerProcess, type ServerOptions } from "./server-process.ts";
 

@@ -4,7 +4,7 @@ import { chmodSync, closeSync, mkdtempSync, openSync, readFileSync, rmSync } fro
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { $ } from "bun";
-import { sparePort } from "../../world/spare-port.ts";
+import { sparePort } from "../../../src/testing/spare-port.ts";
 
 export interface Place {
   readonly folder: string;
