@@ -1,6 +1,7 @@
 // A proxy of bytes between two nodes, for faults of the network between real sockets.
 
 import { connect, createServer, type Server, type Socket } from "node:net";
+import { sparePort } from "../../src/testing/spare-port.ts";
 
 export class Proxy {
   readonly #server: Server;
@@ -24,6 +25,7 @@ export class Proxy {
 
   /** Listens on loopback; `own` 0: on a free port. */
   static async to(port: number, own = 0): Promise<Proxy> {
+    own ||= await sparePort();
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(own, "127.0.0.1", resolve));
     const proxy = new Proxy(server);
