@@ -69,6 +69,24 @@ test("decoded records come once when their partition fails in the middle of a pa
   expect(read).toEqual(values);
 }, 30_000);
 
+test("an assigned topic that is deleted during a poll fails no request about the others", async () => {
+  const partitions = ["doomed", "spared"].map((topic) => ({ topic, partition: 0 }));
+  for (const { topic } of partitions) await cluster.createTopic(topic);
+  const own = await instance("doomed");
+  await own.ask("POST /assignments", { partitions });
+  const read = broker.records.fetch.bind(broker.records);
+  spyOn(broker.records, "fetch").mockImplementation(async (request) => {
+    if (request.positions.length === 2)
+      await fetch(`${node.url}/v1/topics/doomed`, { method: "DELETE" });
+    return await read(request);
+  });
+  const statuses = [];
+  for (const line of ["GET /records?timeout=0", "POST /positions/end", "GET /offsets"])
+    statuses.push((await own.ask(line)).status);
+  expect(broker.topics.named("doomed")).toBeNull();
+  expect(statuses).toEqual([200, 204, 200]);
+});
+
 async function subscribed(name: string) {
   await cluster.createTopic(name);
   const own = await instance(name);

@@ -226,6 +226,38 @@ test("an assigned partition that its topic's successor lacks holds up no other",
   expect(await own.records()).toMatchObject([{ value: 1 }]);
 });
 
+test.each([true, false])("auto commit %p: positions that move without records", async (isOn) => {
+  const topic = `sought-${isOn}`;
+  await produce(topic, 1, 2, 3);
+  const own = await reader(topic, { "auto.offset.reset": "latest", "auto.commit.enable": isOn });
+  async function expectCommitted(offset: number) {
+    expect(await own.values("timeout=0")).toEqual([]);
+    expect((await own.ask("GET /offsets")).body["offsets"]).toMatchObject(isOn ? [{ offset }] : []);
+  }
+  await expectCommitted(3);
+  await produce(topic, 4);
+  await own.ask("POST /positions/end", {});
+  await expectCommitted(4);
+  await produce(topic, 5);
+  await own.ask("POST /positions", { offsets: [{ topic, partition: 0, offset: 99 }] });
+  await expectCommitted(5);
+});
+
+test("a member with auto.offset.reset=none seeks where its group has no offset", async () => {
+  await produce("unset", 1, 2);
+  const place = { topic: "unset", partition: 0 };
+  const own = await instance("unset", { "auto.offset.reset": "none", "auto.commit.enable": false });
+  await own.ask("POST /subscription", { topics: ["unset"] });
+  expect(await codeOf(own.ask("GET /records"))).toBe(409);
+  expect((await own.ask("GET /assignments")).body).toEqual({ partitions: [place] });
+  await own.ask("POST /positions", { offsets: [{ ...place, offset: 1 }] });
+  expect(await own.values()).toEqual([2]);
+});
+
+test.each([".", "..", "\uD800"])("no instance is named %j, which no URL can say", async (name) => {
+  expect(await codeOf(ask("POST /consumers/dots", { name }))).toBe(42204);
+});
+
 test("validate_only adds no partitions", async () => {
   await broker.createTopic("tried");
   const told = await ask(`PATCH ${v3}/topics/tried`, { partitions_count: 2, validate_only: true });

@@ -7,7 +7,6 @@
 // answer has gone out, so records come again if the node dies or the caller hangs up before. Left to others: one page
 // (record-page.ts).
 
-import { catchUpWith } from "../../../../src/broker/late-metadata.ts";
 import { encodeUtf8 } from "../../../../src/bytes/unicode.ts";
 import { codes, Fault, faultOf, granted, refusalOf, type Refusal } from "../../../../src/errors.ts";
 import { limits } from "../../../../src/limits.ts";
@@ -21,10 +20,10 @@ import { LongPoll } from "../../long-poll.ts";
 import { logStartBehind } from "../../positions.ts";
 import { respond } from "../../response-headers.ts";
 import { throttle } from "../../throttling.ts";
-import { moved, nowhere, passFault, type Consumer, type Standing } from "./consumer.ts";
+import { moved, nowhere, type Consumer, type Standing } from "./consumer.ts";
 import type { Instance, StoredInstance } from "./instances.ts";
 import type { Place } from "./json-body.ts";
-import { committedAt, keyOf, offsetsAt } from "./places.ts";
+import { committedAt, existing, keyOf, offsetsAt } from "./places.ts";
 import { pageBytesMax, readRecordPage, type RecordForm, type RecordPage } from "./record-page.ts";
 
 export interface Consuming {
@@ -131,8 +130,8 @@ class Polling {
 
   async #sent(instance: StoredInstance, standing: Standing): Promise<void> {
     const consumer = this.#consumer;
-    // First, for the next request may give a partition away. If it fails, the next commit covers these records too.
-    if (instance.settings.autoCommit) await consumer.commitPositions(standing).catch(passFault);
+    // First, for the next request may give a partition away.
+    await consumer.autoCommit(instance, standing);
     await consumer.replace(instance, { token: consumer.tokenOf(standing), isHandingOut: false });
   }
 
@@ -141,6 +140,7 @@ class Polling {
     if (token === instance.token) return instance;
     const noted = await this.#consumer.replace(instance, { token });
     if (noted === undefined) await this.#consumer.leaveIfUnsubscribed(standing);
+    else await this.#consumer.autoCommit(instance, standing);
     return noted;
   }
 
@@ -186,11 +186,7 @@ class Polling {
     const placed = new Set(held.map(keyOf));
     const { topics, records } = http.services.broker;
     const unplaced = partitions.filter((one) => !placed.has(keyOf(one)) && topics.named(one.topic));
-    granted(await catchUpWith(http.services.broker, unplaced));
-    const missing = unplaced.flatMap((one) => {
-      const view = topics.named(one.topic);
-      return view && one.partition < view.partitions ? { ...one, topicId: view.topicId } : [];
-    });
+    const missing = await existing(http, unplaced);
     if (missing.length === 0) return held;
     const told = await committedAt(http, missing);
     const stable = told.filter(({ isUnstable }) => isUnstable !== true);
@@ -226,12 +222,13 @@ class Polling {
   }
 
   /** New positions for those that lie outside their logs. Any other refusal is told when no position has moved, unless it
-   *  may pass in the time that is left. */
+   *  may pass in the time that is left, or its topic was deleted. */
   async #mended({ settings: { from } }: Instance, page: RecordPage, before: readonly Held[]) {
     const { http } = this.#consumer;
     const offsets = [];
     const others: Refusal[] = [];
     for (const { held, refusal } of page.refused) {
+      if (http.services.broker.topics.withId(held.topicId) === null) continue;
       if (refusal.code === "offset_out_of_range" && from !== "none") {
         // Behind retention it goes on with the oldest record that is left, as a group's poll does.
         const start = logStartBehind(refusal, held.next);

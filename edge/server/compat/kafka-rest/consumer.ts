@@ -24,7 +24,7 @@ import {
   type Settings,
   type StoredInstance,
 } from "./instances.ts";
-import { keyOf, type KnownPlace } from "./places.ts";
+import { existing, keyOf, type KnownPlace } from "./places.ts";
 
 /** How long a request waits to hear that the answer before it has gone out, ms; then those records count as not delivered. */
 const handOutMsMax = 3_000;
@@ -142,6 +142,11 @@ export class Consumer {
     await this.commit(standing, offsets);
   }
 
+  /** If it commits by itself. As with Kafka's consumer nobody hears of a failure: the next commit covers these positions too. */
+  async autoCommit({ settings }: Instance, standing: Standing): Promise<void> {
+    if (settings.autoCommit) await this.commitPositions(standing).catch(passFault);
+  }
+
   /** Its partitions go to the others at once. */
   async unsubscribe(): Promise<void> {
     await this.change(async (instance) => {
@@ -177,6 +182,21 @@ export class Consumer {
     return { epoch, held };
   }
 
+  /** The partitions that it has and that are there. */
+  async assignmentOf(instance: Instance): Promise<readonly KnownPlace[]> {
+    const [{ http }, { reads, settings }] = [this, instance];
+    if (reads.kind === "partitions") return await existing(http, reads.partitions);
+    const { epoch, held } = await this.standingOf(instance);
+    if (settings.from !== "none" || epoch === 0) return held;
+    // The token lacks those that wait for a seek. A deleted topic has no name here.
+    const group = granted(await askGroup(http, { kind: "describeGroup", groupId: http.group }));
+    const members = group.type === "consumer" ? group.members : [];
+    const assigned = members.find(({ memberId }) => memberId === this.#memberId)?.assigned ?? [];
+    return assigned
+      .filter(({ topic: name }) => name !== "" && http.may("read", { type: "topic", name }))
+      .flatMap(({ partitions, ...of }) => partitions.map((partition) => ({ ...of, partition })));
+  }
+
   tokenOf({ epoch, held }: Standing): string {
     const { group, owner: principal } = this.#name;
     const inHand = held
@@ -192,8 +212,7 @@ export class Consumer {
 
   async #close(instance: Instance): Promise<void> {
     const standing = await this.standingOf(instance);
-    // As Kafka's consumer does when it closes: what cannot be committed is read again by the next one.
-    if (instance.settings.autoCommit) await this.commitPositions(standing).catch(passFault);
+    await this.autoCommit(instance, standing);
     await this.#leave(standing);
   }
 
@@ -213,6 +232,6 @@ export function moved(held: readonly Held[], offsets: readonly PlacedOffset[]): 
   return [...new Map([...held, ...positions].map((one) => [keyOf(one), one])).values()];
 }
 
-export function passFault(thrown: unknown): void {
+function passFault(thrown: unknown): void {
   if (!(thrown instanceof Fault)) throw thrown;
 }

@@ -51,6 +51,15 @@ export async function known<T extends Place>(
   return found;
 }
 
+/** Those of the places that are there, with their topics' ids. */
+export async function existing({ services: { broker } }: RouteContext, places: readonly Place[]) {
+  granted(await catchUpWith(broker, places));
+  return places.flatMap((one) => {
+    const view = broker.topics.named(one.topic);
+    return view && one.partition < view.partitions ? { ...one, topicId: view.topicId } : [];
+  });
+}
+
 /** In the order asked for; -1: there is no such record. For a place that is named again its last question counts: one search
  *  may have to unpack 64 MiB. */
 export async function offsetsAt<P extends Place>(

@@ -17,8 +17,8 @@ import { takeGroupTurn, weightOfPartitions } from "../../../heavy-requests.ts";
 import { parseTime } from "../../../positions.ts";
 import type { RouteContext } from "../../../route-context.ts";
 import { consume } from "../../kafka-rest/consume.ts";
-import { Consumer, moved, type PlacedOffset, type Standing } from "../../kafka-rest/consumer.ts";
-import type { Instance, Reads } from "../../kafka-rest/instances.ts";
+import { Consumer, moved, type PlacedOffset } from "../../kafka-rest/consumer.ts";
+import type { Reads } from "../../kafka-rest/instances.ts";
 import {
   listUpTo,
   natural,
@@ -90,6 +90,8 @@ async function createInstance({ http }: RestCall) {
   });
   const random = Buffer.from(http.services.world.randomBytes(12)).toString("hex");
   const name = config.id ?? config.name ?? `rest-consumer-${random}`;
+  if (name === "." || name === ".." || !name.isWellFormed())
+    fail("invalid_consumer_config", "Invalid consumer configuration: no URL could say that name");
   const settings = {
     idleMsMax,
     format: config.format ?? "binary",
@@ -176,13 +178,12 @@ async function getSubscription(call: RestCall) {
 async function getAssignment(call: RestCall) {
   const consumer = consumerOf(call);
   const instance = await consumer.get();
-  const own = assignmentOf(instance, await consumer.standingOf(instance));
+  const { reads } = instance;
+  const own =
+    reads.kind === "partitions" ? reads.partitions : await consumer.assignmentOf(instance);
   const partitions = own.map(({ topic, partition }) => ({ topic, partition }));
   return reply(call.http, { partitions });
 }
-
-const assignmentOf = ({ reads }: Instance, { held }: Standing): readonly Place[] =>
-  reads.kind === "partitions" ? reads.partitions : held;
 
 const placedTime: Reader<Place & { readonly timestamp: number }> = (value, at) => {
   const timestamp = parseTime(text(members(value, at)["timestamp"], "timestamp"));
@@ -231,12 +232,13 @@ async function move(
   granted(await takeGroupTurn(call.http, weightOfPartitions(named.length)));
   await consumer.change(async (instance) => {
     const standing = await consumer.standingOf(instance);
-    const own = assignmentOf(instance, standing);
+    const own = await consumer.assignmentOf(instance);
     const keys = new Set(own.map(keyOf));
     const strange = named.find((one) => !keys.has(keyOf(one)));
     if (strange !== undefined)
       fail("illegal_state", `Illegal state: ${keyOf(strange)} is not assigned to the instance`);
     const held = moved(standing.held, await targets(own));
+    await consumer.autoCommit(instance, { ...standing, held });
     return { token: consumer.tokenOf({ ...standing, held }) };
   });
   return reply(call.http);
@@ -288,7 +290,7 @@ async function getCommitted(call: RestCall) {
   const { partitions } = await bodyOf(http, readPartitions);
   const consumer = consumerOf(call);
   const instance = await consumer.get();
-  const wanted = partitions ?? assignmentOf(instance, await consumer.standingOf(instance));
+  const wanted = partitions ?? (await consumer.assignmentOf(instance));
   const told = await committedAt(http, await known(http, "describe", wanted), { isPassedOn: true });
   const offsets = told
     .filter(({ offset }) => offset >= 0)
