@@ -87,6 +87,16 @@ test("an assigned topic that is deleted during a poll fails no request about the
   expect(statuses).toEqual([200, 204, 200]);
 });
 
+test("records do not come again while their auto commit waits for a coordinator", async () => {
+  await produce("stalled", 1, 2);
+  const own = await instance("stalled");
+  await own.ask("POST /assignments", { partitions: [{ topic: "stalled", partition: 0 }] });
+  await own.ask("POST /positions/beginning");
+  spyOn(broker.groups, "ask").mockImplementationOnce(() => new Promise<never>(() => {}));
+  expect([await own.values("max_bytes=1"), await own.values()]).toEqual([[1], [2]]);
+  await own.ask("DELETE ");
+}, 30_000);
+
 async function subscribed(name: string) {
   await cluster.createTopic(name);
   const own = await instance(name);

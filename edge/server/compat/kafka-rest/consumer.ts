@@ -27,7 +27,7 @@ import {
 import { existing, keyOf, type KnownPlace } from "./places.ts";
 
 /** How long a request waits to hear that the answer before it has gone out, ms; then those records count as not delivered. */
-const handOutMsMax = 3_000;
+export const handOutMsMax = 3_000;
 
 export interface PlacedOffset extends KnownPlace {
   readonly offset: number;
