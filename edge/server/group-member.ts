@@ -346,10 +346,8 @@ export class GroupMember {
     const stored = await fetchOffsets(this.#call, topics);
     if (!stored.ok) return stored;
     const offsets = stored.topics.flatMap(({ partitions }) => partitions);
-    return fenced(
-      refusal,
-      done.filter(({ next }, at) => next > offsets[at].offset),
-    );
+    const lost = done.filter(({ next }, at) => next > offsets[at].offset);
+    return fenced(refusal, lost);
   }
 
   #heard({ memberEpoch, heartbeatIntervalMs, assignment }: AnswerOf<"poll"> & { ok: true }): void {

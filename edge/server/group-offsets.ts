@@ -130,17 +130,11 @@ export async function checkOffsets(
       ? unknownTopic(call, strange)
       : refuse("topic_recreated", `The offsets are of an earlier topic ${strange}`);
   // The ids are taken before the logs are asked: by then a name may be another topic's.
-  const topics = Array.from(
-    Map.groupBy(offsets, ({ topic }) => topic),
-    ([topic, ones]) => ({
-      topic,
-      topicId: ones[0].topicId ?? idOf(topic) ?? "",
-      partitions: ones.map(({ partition, offset, metadata = "" }) => {
-        // A caller's epoch may be another offset's or cluster's. Behind too late a one, Kafka's clients do not commit or read.
-        return { partition, offset, leaderEpoch: -1, metadata };
-      }),
-    }),
-  );
+  const identified = offsets.map((one) => ({ ...one, topicId: idOf(one.topic)! }));
+  const topics = byTopic(identified, ({ partition, offset, metadata = "" }) => {
+    // A caller's epoch may be another offset's or cluster's. Behind too late a one, Kafka's clients do not commit or read.
+    return { partition, offset, leaderEpoch: -1, metadata };
+  });
   const wanted = offsets.map(({ topic, partition, offset: next }) => ({ topic, partition, next }));
   return (await offsetFault(call, wanted)) ?? topics;
 }
@@ -159,12 +153,7 @@ export async function handleMoveOffsets(call: RouteContext): Promise<HttpAnswer>
   const topicId = broker.topics.named(topic)?.topicId;
   const moves = await movesOf(call, body.value);
   if ("ok" in moves) return call.refuse(moves);
-  const offsets = moves.map(({ partition, new: offset }) => ({
-    topic,
-    topicId,
-    partition,
-    offset,
-  }));
+  const offsets = moves.map((one) => ({ ...one, topicId, offset: one.new }));
   const refusal = dryRun || offsets.length === 0 ? null : await commit(call, offsets);
   return refusal === null ? call.json(200, { dryRun, items: moves }) : call.refuse(refusal);
 }

@@ -58,11 +58,8 @@ export async function handlePoll(call: RouteContext): Promise<HttpAnswer> {
   const member = await memberOf(call, body.value);
   if ("ok" in member) return call.refuse(member);
   const poll = new GroupPolling(call, { ...body.value, as: shown.as }, member);
-  const unreadable = () =>
-    call.forbiddenTopics(
-      "read",
-      member.assignment.map(({ topic }) => topic),
-    );
+  const assigned = () => member.assignment.map(({ topic }) => topic);
+  const unreadable = () => call.forbiddenTopics("read", assigned());
   const bytes = member.isNew
     ? weightOfJoin(call, body.value)
     : weightOfPartitions(member.held.length);

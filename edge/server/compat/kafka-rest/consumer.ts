@@ -7,7 +7,7 @@
 import { hash } from "node:crypto";
 import { catchUpWith } from "../../../../src/broker/late-metadata.ts";
 import { ownerOf } from "../../../../src/authorize.ts";
-import { Fault, granted, stoppingFault } from "../../../../src/errors.ts";
+import { Fault, granted, refusalOf, stoppingFault } from "../../../../src/errors.ts";
 import { pause } from "../../../../src/world.ts";
 import { GroupMember, type Held } from "../../group-member.ts";
 import { auditMove } from "../../group-offsets.ts";
@@ -120,10 +120,7 @@ export class Consumer {
       return { partition, offset, metadata, leaderEpoch: -1 };
     });
     granted(http.forbiddenTopics("read", new Set(topics.map(({ topic }) => topic))));
-    const who =
-      epoch > 0
-        ? { memberId: this.#memberId, generation: epoch }
-        : { memberId: "", generation: -1 };
+    const who = { memberId: epoch > 0 ? this.#memberId : "", generation: epoch > 0 ? epoch : -1 };
     const request = { groupId: http.group, ...who, instanceId: null, knowsEpochs: true, topics };
     const answer = await forCaller(http, () =>
       askGroup(http, { kind: "commitOffsets", ...request }),
@@ -144,7 +141,7 @@ export class Consumer {
 
   /** If it commits by itself. As with Kafka's consumer nobody hears of a failure: the next commit covers these positions too. */
   async autoCommit({ settings }: Instance, standing: Standing): Promise<void> {
-    if (settings.autoCommit) await this.commitPositions(standing).catch(passFault);
+    if (settings.autoCommit) await this.commitPositions(standing).catch(refusalOf);
   }
 
   /** Its partitions go to the others at once. */
@@ -230,8 +227,4 @@ export function moved(held: readonly Held[], offsets: readonly PlacedOffset[]): 
     return { topic, topicId, partition, start: offset, next: offset };
   });
   return [...new Map([...held, ...positions].map((one) => [keyOf(one), one])).values()];
-}
-
-function passFault(thrown: unknown): void {
-  if (!(thrown instanceof Fault)) throw thrown;
 }

@@ -105,11 +105,9 @@ async function listCommitted(call: RestCall) {
   const places = await known(http, "describe", (await placesOf(call, place)) ?? []);
   // Behind the commit that follows its last answer.
   await consumerOf(call).find();
-  const offsets = await committedAt(http, places, { isPassedOn: true });
-  return http.json(
-    200,
-    offsets.map(({ topic, partition, offset }) => ({ topic, partition, offset })),
-  );
+  const told = await committedAt(http, places, { isPassedOn: true });
+  const offsets = told.map(({ topic, partition, offset }) => ({ topic, partition, offset }));
+  return http.json(200, offsets);
 }
 
 /** The caller's own. */

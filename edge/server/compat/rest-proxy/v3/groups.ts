@@ -11,6 +11,7 @@ import { limits } from "../../../../../src/limits.ts";
 import { askGroup } from "../../../group-requests.ts";
 import { shownGroups } from "../../../groups.ts";
 import type { RouteContext } from "../../../route-context.ts";
+import type { Place } from "../../kafka-rest/json-body.ts";
 import type { Operation, RestCall } from "../../kafka-rest/operation.ts";
 import { clusterPath, found, list, Resources } from "./resources.ts";
 
@@ -108,11 +109,6 @@ async function listConsumers({ http }: RestCall) {
 
 async function getConsumer(call: RestCall) {
   return call.http.json(200, consumerJson(call.http, await memberOf(call)));
-}
-
-interface Place {
-  readonly topic: string;
-  readonly partition: number;
 }
 
 async function assignmentsOf(call: RestCall) {
