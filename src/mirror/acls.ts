@@ -19,7 +19,8 @@ const aclsPerCommand = 100;
 type Names = Partial<Record<Acl["resourceType"], ReadonlySet<string>>>;
 
 type Parts = MirrorParts & { readonly mirror: Mirror };
-type Change = { readonly key: string; readonly acl: Acl; readonly adds: boolean };
+type Copied = { readonly key: string; readonly acl: Acl };
+type Change = Copied & { readonly adds: boolean };
 
 /** `topics`: the copies that follow the source. Others, as when it has deleted the topic, only lose rights: their denials stay,
  *  for the records do. */
@@ -28,49 +29,62 @@ export async function copyAcls(
   theirs: readonly Acl[],
   { topics, groupIds }: { topics: readonly TopicState[]; groupIds: readonly string[] },
 ): Promise<void> {
-  const { security } = parts;
-  const mirror = parts.mirror.name;
-  const arrived = [...security.rows(mirroredAclTable)];
-  // A deleted mirror's go with their topic. A group of the same name may be another source's: its ACLs are taken over only
-  // where this source has them too.
-  const left = new Map(arrived.filter(([, row]) => !security.rows(mirrorTable).has(row.mirror)));
-  const copied = arrived.filter(
-    ([key, row]) => row.mirror === mirror || (left.has(key) && row.acl.resourceType === "topic"),
-  );
+  const copied = copiedBy(parts);
   // A group whose offsets are gone at the source must still lose its rights here.
   const known = { topic: new Set<string>(), group: new Set(groupIds) };
-  for (const [, { acl }] of copied) known[acl.resourceType as keyof typeof known].add(acl.name);
-  const scope: Names = topics.length === 0 ? {} : { ...known, topic: namesOf(topics) };
-  const [wanted, held] = [
-    narrowed(theirs, scope),
-    narrowed(security.rows(aclTable).values(), scope),
-  ];
-  const added = [...wanted]
-    .filter(([key]) => !held.has(key) || left.has(key))
+  for (const { acl } of copied) known[acl.resourceType as keyof typeof known].add(acl.name);
+  const followed: Names = topics.length === 0 ? {} : { ...known, topic: namesOf(topics) };
+
+  const held = narrowed(parts.security.rows(aclTable).values(), followed);
+  const added = [...narrowed(theirs, followed)]
+    .filter(([key]) => !held.has(key) || isOrphan(parts, key))
     .map(([key, acl]) => ({ key, acl, adds: true }));
-  const all = topicsOf(parts, mirror);
-  const [copies, standing] = [namesOf(all.filter(isMirrored)), narrowed(theirs, known)];
-  // What this cluster has taken over or made anew, with its groups, is no longer the source's to decide.
+
+  const standing = narrowed(theirs, known);
+  const revocable = revocableGrants(parts, copied);
+  const removed = copied
+    .filter(({ key }) => !standing.has(key))
+    .filter(({ key, acl }) => followed[acl.resourceType]?.has(acl.name) || revocable.has(key))
+    .map((one) => ({ ...one, adds: false }));
+
+  // What takes rights away goes first.
+  const changes = [...added, ...removed].sort((a, b) => grants(a) - grants(b));
+  await commit(parts, [...topics, ...topicsOf(parts, parts.mirror.name)], changes);
+}
+
+/** A deleted mirror's go with their topic. A group of the same name may be another source's: its ACLs are taken over only
+ *  where this source has them too. */
+function copiedBy(parts: Parts): Copied[] {
+  return [...parts.security.rows(mirroredAclTable)].flatMap(([key, { mirror, acl }]) => {
+    const isInherited = acl.resourceType === "topic" && isOrphan(parts, key);
+    return mirror === parts.mirror.name || isInherited ? { key, acl } : [];
+  });
+}
+
+/** It came by a mirror that is deleted. */
+function isOrphan({ security }: Parts, key: string): boolean {
+  const row = security.rows(mirroredAclTable).get(key);
+  return row !== undefined && !security.rows(mirrorTable).has(row.mirror);
+}
+
+/** The keys of what the source can take back even if no copy follows it. What this cluster has taken over or made anew, with
+ *  its groups, is no longer the source's to decide. */
+export function revocableGrants(parts: Parts, copied = copiedBy(parts)): Set<string> {
+  const all = topicsOf(parts, parts.mirror.name);
+  const copies = namesOf(all.filter(isMirrored));
   const isOwn = (name: string) =>
     !copies.has(name) && parts.broker.controller.state.topic(name) !== null;
   const ownsSome =
     copies.size < all.length ||
     copied.some(
-      ([key, { acl }]) => !left.has(key) && acl.resourceType === "topic" && isOwn(acl.name),
+      ({ key, acl }) => acl.resourceType === "topic" && !isOrphan(parts, key) && isOwn(acl.name),
     );
-  const isOfSource = ({ resourceType, name }: Acl, key: string): boolean =>
-    resourceType === "group" ? !ownsSome : copies.has(name) || (!left.has(key) && !isOwn(name));
-  const removed = copied
-    .filter(([key]) => !standing.has(key))
-    .filter(
-      ([key, { acl }]) =>
-        scope[acl.resourceType]?.has(acl.name) ||
-        (acl.permission === "allow" && isOfSource(acl, key)),
-    )
-    .map(([key, { acl }]) => ({ key, acl, adds: false }));
-  // What takes rights away goes first.
-  const changes = [...added, ...removed].sort((a, b) => grants(a) - grants(b));
-  await commit(parts, [...topics, ...all], changes);
+  const isRevocable = ({ key, acl }: Copied): boolean => {
+    if (acl.permission !== "allow") return false;
+    if (acl.resourceType === "group") return !ownsSome;
+    return isOrphan(parts, key) ? copies.has(acl.name) : !isOwn(acl.name);
+  };
+  return new Set(copied.filter(isRevocable).map(({ key }) => key));
 }
 
 async function commit(parts: Parts, topics: readonly TopicState[], changes: readonly Change[]) {

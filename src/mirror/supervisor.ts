@@ -7,7 +7,7 @@ import { isBeingRestored, isMirrored, isMirroredConfig } from "../cluster/topic-
 import { effective } from "../cluster/topic-settings.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, refusalOf, granted } from "../errors.ts";
-import { copyAcls } from "./acls.ts";
+import { copyAcls, revocableGrants } from "./acls.ts";
 import { askClients, copyClients, type CopiedClients } from "./clients.ts";
 import { copyHasJumped, hasJumped, lacks, sampleBefore, sourceHasLost } from "./divergence.ts";
 import { adviceFor, type Footholds } from "./groups.ts";
@@ -27,7 +27,7 @@ import {
 import { matcherOf } from "./source.ts";
 import { stallOf } from "./stalls.ts";
 import { aheadOf } from "./status.ts";
-import { mirroredAclTable, mirrorTable, reportTable, type Ahead, type Problem } from "./tables.ts";
+import { mirrorTable, reportTable, type Ahead, type Problem } from "./tables.ts";
 
 const everyMs = { round: 1_000, roundOfSwitch: 100, clients: 5_000, report: 60_000 } as const;
 const near = { offsets: 1_000, rounds: 10 } as const;
@@ -137,12 +137,13 @@ export class Supervisor {
   }
 
   async #copyAclsAlone(): Promise<void> {
-    const { mirror, remote, security, world } = this.#link;
-    if (!mirror.acls || security.rows(mirroredAclTable).size === 0) return;
-    if (world.monotonic() < this.#aclsDue) return;
-    // ACLs come with the last page of groups.
-    const { acls } = await remote.ask("clients", { topics: "", from: "\uffff", takesPart: true });
-    if (acls !== null) await copyAcls(this.#link, acls, { topics: [], groupIds: [] });
+    const { mirror, remote, world } = this.#link;
+    if (!mirror.acls || world.monotonic() < this.#aclsDue) return;
+    if (revocableGrants(this.#link).size > 0) {
+      // ACLs come with the last page of groups.
+      const { acls } = await remote.ask("clients", { topics: "", from: "\uffff", takesPart: true });
+      if (acls !== null) await copyAcls(this.#link, acls, { topics: [], groupIds: [] });
+    }
     this.#aclsDue = world.monotonic() + everyMs.clients;
   }
 

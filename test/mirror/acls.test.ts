@@ -2,6 +2,7 @@ import { expect, spyOn, test } from "bun:test";
 import { resourceTypes } from "../../src/authorize.ts";
 import { granted } from "../../src/errors.ts";
 import { narrowed } from "../../src/mirror/acls.ts";
+import { Remote } from "../../src/mirror/remote.ts";
 import * as acls from "../../src/security/acls.ts";
 import { theNode } from "../../src/security/principals.ts";
 import { aclOf } from "../security/secure-node.ts";
@@ -67,6 +68,10 @@ test.each([
     await world.until(acls.removeAcls(a.security, theNode, rights));
     await world.run(7_000);
     expect(acls.findAcls(b.security, {})).toHaveLength(count);
+    // Nothing is left to revoke.
+    using asked = spyOn(Remote.prototype, "ask");
+    await world.run(7_000);
+    expect(asked).not.toHaveBeenCalledWith("clients", expect.objectContaining({ topics: "" }));
   },
   60_000,
 );
