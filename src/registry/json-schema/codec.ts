@@ -198,8 +198,9 @@ function withErrorsBounded(code: string): string {
 function matcherOf(pattern: string, flags: string): Pick<RegExp, "test"> & { toString(): string } {
   const regExp = regExpOf(pattern, flags);
   const orEnd = new RegExp(`${regExp.source}|$(?![^])`, regExp.flags);
-  // Without the flag u, these escapes of Java's would stand for their letters.
-  const isMisread = !regExp.unicode && /\\[pPAZzGQhHRVX]/.test(pattern.replaceAll("\\\\", ""));
+  // Without the flag u, these escapes of Java's would stand for their letters. Its intersection would be read as a union.
+  const bare = pattern.replace(/\\\W/g, "_");
+  const isMisread = /\\[pPAZzGQhHRVX]/.test(bare) && (!regExp.unicode || /\[[^\]]*&&/.test(bare));
   return {
     test(text) {
       if (isMisread) throw new Mismatch(`cannot be checked by Java's pattern ${shown(pattern)}`);
@@ -236,8 +237,7 @@ function withoutJavaEscapes(source: string): string {
   return braced.replace(/[[\]]|\\[AZz]|\\[pP]\{\w+\}/g, (found) => {
     if (found.length === 1) isInClass = found === "[";
     const [ranges, not] = [posixClasses.get(found.slice(3, -1)), found[1] === "P" ? "^" : ""];
-    // Java's intersection would be read as a union.
-    if (isInClass) return ranges && !not && !source.includes("&&") ? ranges : found;
+    if (isInClass) return ranges && !not ? ranges : found;
     return ranges ? `[${not}${ranges}]` : (anchors.get(found) ?? found);
   });
 }
@@ -245,10 +245,8 @@ function withoutJavaEscapes(source: string): string {
 /** Of the branches of a oneOf, the one that came furthest. */
 function mismatchOf(errors: readonly ErrorObject[]): Mismatch {
   const all = errors.map(({ instancePath, params, message = "is invalid" }) => {
-    const { missingProperty, additionalProperty, unevaluatedProperty } = params as Record<
-      string,
-      string | undefined
-    >;
+    const names = params as Record<string, string | undefined>;
+    const { missingProperty, additionalProperty, unevaluatedProperty } = names;
     const name = missingProperty ?? additionalProperty ?? unevaluatedProperty;
     if (name === undefined) return { message, path: instancePath };
     return {
