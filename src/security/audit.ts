@@ -1,6 +1,6 @@
 // Which events the audit log gets, and what each says.
 //
-//   changes, allowed create / alter / delete             always
+//   changes, allowed create / alter / delete             always, but see shareMax
 //   logins                                               a principal's first hundred in a minute; then counted by
 //                                                        subject and host
 //   offsets set by somebody who is no member             the same; counted by group
@@ -57,12 +57,12 @@ const minuteMs = 60_000;
 /** Of one principal in a minute. */
 const inFull = { denials: 10, logins: 100, moves: 100, tokens: 100 } as const;
 /** Different lines of one principal in a minute; all further ones are counted in one. */
-const linesMax = { counted: 20, allowed: 10_000, allowedAnonymous: 100 } as const;
+const linesMax = { counted: 20, allowed: 10_000, anonymous: 100 } as const;
 /** Of a text that a caller chose. */
 const textCharsMax = 255;
 /** Of the queue, for one principal: a single request can name thousands of resources. Beyond the first its reads and
- *  writes are only counted, beyond the second its changes are denied. */
-const shareMax = { allowed: 0.25, changes: 0.5 } as const;
+ *  writes are only counted, beyond the second its changes are denied, beyond the third those that still end are counted. */
+const shareMax = { allowed: 0.25, changes: 0.5, lines: 0.9 } as const;
 
 /** One principal's minute. */
 interface Tally extends Record<keyof typeof inFull, number> {
@@ -87,12 +87,8 @@ export class Audit {
   }
 
   /** Whether the action must be denied, so that the principal cannot push its own or others' events out of the queue. */
-  wouldFlood({ principal }: Caller, action: Action): boolean {
-    return (
-      changesSomething(action) &&
-      !isSuperUser(principal) &&
-      this.#shareOf(principal) > shareMax.changes
-    );
+  wouldFlood(caller: Caller, action: Action): boolean {
+    return changesSomething(action) && this.#floods(caller, "changes");
   }
 
   /** Whether this minute needs no further line for the decision. */
@@ -111,12 +107,11 @@ export class Audit {
       this.counts.denials += 1;
       return this.#bounded("denials", caller.principal, key, event);
     }
-    const isStranger = caller.principal === anonymous.principal;
     if (changesSomething(action)) return this.#write(event);
     const tally = this.#tallyOf(caller.principal);
     decision.auditedIn = this.#minute;
     if (tally.allowed.has(key)) return;
-    const lines = isStranger ? linesMax.allowedAnonymous : linesMax.allowed;
+    const lines = caller.principal === anonymous.principal ? linesMax.anonymous : linesMax.allowed;
     if (tally.allowed.size >= lines || this.#shareOf(caller.principal) > shareMax.allowed)
       return count(tally, "allowed", { ...event, subject: "others" });
     tally.allowed.add(key);
@@ -125,26 +120,22 @@ export class Audit {
 
   /** A change is committed. `change`: "api_key.add"; `details`: JSON without secrets. */
   changed(by: Caller, change: string, details: object): void {
-    // Hundreds may have passed wouldFlood() together, each with a URL of 16 KiB.
-    const isCrowding = this.#shareOf(by.principal) > shareMax.allowed;
-    const kept = Object.entries(details).map(([name, value]: [string, unknown]) => {
-      const isCut = isCrowding && (name === "path" || name === "query");
-      return [name, isCut ? String(value).slice(0, textCharsMax) : value] as const;
-    });
-    this.#write(changeOf(by, change, Object.fromEntries(kept)));
+    const event = this.#changeOf(by, change, details);
+    // Thousands may have passed wouldFlood() together, and some changes need only `read`.
+    if (this.#floods(by, "lines")) count(this.#tallyOf(by.principal), change, event);
+    else this.#write(event);
   }
 
   /** Of a delegation token. Bounded: it needs no right. */
   changedToken(by: Caller, change: string, details: object): void {
-    this.#bounded("tokens", by.principal, change, changeOf(by, change, details));
+    this.#bounded("tokens", by.principal, change, this.#changeOf(by, change, details));
   }
 
   /** Bounded: it needs only `read`, and a consumer that assigns itself does it with every commit. */
   movedOffsets(by: Caller, group: string, more: object): void {
-    const change = "offsets.move";
     const details = { group: group.slice(0, textCharsMax), ...more };
-    const event = changeOf(by, change, details);
-    this.#bounded("moves", by.principal, `${change} ${details.group}`, event);
+    const event = this.#changeOf(by, "offsets.move", details);
+    this.#bounded("moves", by.principal, `offsets.move ${details.group}`, event);
   }
 
   loggedIn(caller: Caller): void {
@@ -172,6 +163,16 @@ export class Audit {
     this.#tallies.clear();
   }
 
+  #floods({ principal }: Caller, bound: keyof typeof shareMax): boolean {
+    return !isSuperUser(principal) && this.#shareOf(principal) > shareMax[bound];
+  }
+
+  #changeOf(by: Caller, change: string, whole: object): AuditEvent {
+    const isCrowding = this.#shareOf(by.principal) > shareMax.allowed;
+    const details = isCrowding ? Object.fromEntries(Object.entries(whole).map(cut)) : whole;
+    return eventOf(by, { type: "change", subject: change, data: { change, details } });
+  }
+
   #bounded(kind: keyof typeof inFull, principal: string, key: string, event: AuditEvent): void {
     const tally = this.#tallyOf(principal);
     if (++tally[kind] <= inFull[kind]) this.#write(event);
@@ -189,9 +190,7 @@ export class Audit {
   }
 }
 
-export function changesSomething(action: Action): boolean {
-  return changing.has(action);
-}
+export const changesSomething = (action: Action): boolean => changing.has(action);
 
 const changing: ReadonlySet<Action> = new Set([
   "create",
@@ -203,13 +202,14 @@ const changing: ReadonlySet<Action> = new Set([
 ]);
 
 function count({ counted }: Tally, key: string, event: AuditEvent): void {
-  const line = counted.get(key);
-  if (line === undefined) counted.set(key, { event, count: 1 });
-  else line.count += 1;
+  if (!counted.has(key)) counted.set(key, { event, count: 0 });
+  counted.get(key)!.count += 1;
 }
 
-const changeOf = (by: Caller, change: string, details: object): AuditEvent =>
-  eventOf(by, { type: "change", subject: change, data: { change, details } });
+function cut([name, value]: [string, unknown]): [string, unknown] {
+  const text = typeof value === "string" ? value : JSON.stringify(value ?? null);
+  return [name, text.length > textCharsMax ? text.slice(0, textCharsMax) : value];
+}
 
 function eventOf(caller: Caller, event: AuditEvent): AuditEvent {
   const { principal, subject, mechanism, clientId, host, request } = caller;

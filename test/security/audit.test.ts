@@ -152,3 +152,17 @@ test("changes with long URLs that finish together push no event out of the queue
   expect(topic.events).toHaveLength(1_001);
   expect(topic.events[0]).toMatchObject({ data: { details } });
 });
+
+test("nor do thousands of changes, or large details of any kind", async () => {
+  const { world, topic, security } = inVirtualTime(true);
+  const customer = { ...anonymous, principal: "User:shop" };
+  const details = { topics: ["t".repeat(60_000)] };
+  for (let i = 0; i < 100; i += 1) security.audit.movedOffsets(customer, "g", details);
+  for (let i = 0; i < 100; i += 1) security.audit.changed(customer, "subscription.put", details);
+  expect(security.audit.wouldFlood(customer, "alter")).toBe(false);
+  const query = "\\".repeat(255);
+  for (let i = 0; i < 5_000; i += 1) security.audit.changed(customer, "ensureTopic", { query });
+  expect(security.unavailable(admin)).toBeNull();
+  await world.run(61_000);
+  expect(topic.events.reduce((sum, { data }) => sum + (data.count ?? 1), 0)).toBe(5_200);
+});
