@@ -75,7 +75,7 @@ function planLines({ manifest, wish, topics, groups, added, notes }: Plan): stri
   return [
     `Backup ${number} of ${dateOf(takenAt)}, from cluster ${clusterId}.`,
     ...(selection.length > 0 ? [`It was taken with --topic ${selection.join(", ")}.`] : []),
-    ...(wish.keepsIds ? [`Tokens that are made out to ${manifest.audience} will work here.`] : []),
+    ...(wish.keepsIds ? [`Only tokens made out to ${manifest.audience} will work here.`] : []),
     `To restore: ${plural(topics.length, "topic")} with ${byteText(bytes)}, ${plural(groups.length, "group")}.`,
     ...notes,
     ...(added.length > 0
