@@ -396,6 +396,14 @@ test("Avro writes as many parts as it reads, and a branch that was only tried ha
   expect(() => write(1_000_001).length).toThrow("1000000 parts");
 });
 
+test("Avro's defaults make no value longer than is read", () => {
+  const fields = [{ name: "a".repeat(1_000), type: "null", default: null }];
+  const codec = avro({ type: "array", items: { type: "record", name: "R", fields } });
+  const write = (count: number) => codec.encode(`[${"{},".repeat(count)}{}]`);
+  codec.decode(write(16_000));
+  expect(() => write(17_000)).toThrow("as JSON");
+});
+
 describe("ProtoJSON", () => {
   const imports = ["any", "duration", "struct", "timestamp", "wrappers"].map(
     (name) => `import "google/protobuf/${name}.proto";`,
@@ -444,7 +452,7 @@ describe("ProtoJSON", () => {
   });
 });
 
-test.each(["[\\P{Cntrl}]", "\\p{InGreek}", "\\Qa\\E", "[\\p{Print}&&[^a]]", "[\\p{Print}&&\\S]"])(
+test.each(["[\\P{Cntrl}]", "\\p{InGreek}", "\\Qa\\E", "[\\p{Print}&&[^a]]", "[\\p{Alpha}&&\\S]"])(
   "Java's pattern %s is not taken for plain letters",
   (pattern) => {
     const codec = jsonCodec({ type: "JSON", text: JSON.stringify({ pattern }), references: [] });
@@ -452,3 +460,8 @@ test.each(["[\\P{Cntrl}]", "\\p{InGreek}", "\\Qa\\E", "[\\p{Print}&&[^a]]", "[\\
     expect(() => codec.encode('"\\u0000"')).toThrow("cannot be checked");
   },
 );
+
+test("&& outside a class is no intersection", () => {
+  const text = JSON.stringify({ pattern: "^\\[[\\p{Alnum}]&&b$" });
+  expect(jsonCodec({ type: "JSON", text, references: [] }).encode('"[a&&b"')).toHaveLength(7);
+});

@@ -89,9 +89,8 @@ class Decoder {
   #union(union: AvroUnion, depth: number): string {
     const branch = this.#choose(union.branches);
     const text = this.read(branch, depth);
-    return isWrapped(union, branch, this.#form)
-      ? `{${JSON.stringify(nameOf(branch))}:${text}}`
-      : text;
+    if (!isWrapped(union, branch, this.#form)) return text;
+    return `{${JSON.stringify(nameOf(branch))}:${text}}`;
   }
 
   #blocks(item: () => string): string {

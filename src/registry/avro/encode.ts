@@ -182,10 +182,8 @@ export class AvroEncoder {
   /** A default is of the first branch that fits, as for every other reader of the schema. */
   #readings(union: AvroUnion, value: unknown): ReturnType<typeof readingsOf> {
     const readings = readingsOf(union, value, this.#inDefault ? "plain" : this.#form);
-    if (!this.#inDefault) return readings;
-    return readings.sort(
-      (a, b) => union.branches.indexOf(a.branch) - union.branches.indexOf(b.branch),
-    );
+    const placeOf = ({ branch }: { branch: AvroType }) => union.branches.indexOf(branch);
+    return this.#inDefault ? readings.sort((a, b) => placeOf(a) - placeOf(b)) : readings;
   }
 
   #binary(type: AvroType, value: unknown): void {
@@ -280,9 +278,8 @@ function hasShape(type: AvroType, value: unknown): boolean {
     case "string":
       return typeof value === type.kind;
     case "int":
-      return isNumber(value)
-        ? numberOf(value) === (numberOf(value) | 0)
-        : timeOf(type, value) !== null;
+      if (isNumber(value)) return numberOf(value) === (numberOf(value) | 0);
+      return timeOf(type, value) !== null;
     case "long":
       return isNumber(value) ? Number.isInteger(numberOf(value)) : timeOf(type, value) !== null;
     case "float":
@@ -291,9 +288,8 @@ function hasShape(type: AvroType, value: unknown): boolean {
       return isNumber(value) ? Number.isFinite(numberOf(value)) : notFinite.has(value);
     case "bytes":
     case "fixed":
-      return typeof value === "string"
-        ? !/[\u0100-\uffff]/.test(value)
-        : isNumber(value) && decimalOf(type) !== null;
+      if (typeof value === "string") return !/[\u0100-\uffff]/.test(value);
+      return isNumber(value) && decimalOf(type) !== null;
     case "enum":
       return type.symbols.includes(value as string);
     case "array":
