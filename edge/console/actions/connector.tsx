@@ -146,14 +146,15 @@ export function ChangeConnector({
 
 export const shortClass = (name: string): string => name.replace(/^.*\./, "");
 
-/** A value with a line break stands as a JSON text. */
+/** A value with a line break, or a space in front, stands as a JSON text. */
 export function linesOf(settings: Settings): string {
   return Object.entries(settings)
-    .map(([name, value]) => `${name}=${/^"|[\r\n]/.test(value) ? JSON.stringify(value) : value}`)
+    .map(([name, value]) => `${name}=${/^[" ]|[\r\n]/.test(value) ? JSON.stringify(value) : value}`)
     .join("\n");
 }
 
-const settingLine = /(?<=^|\n)\s*([^#=\s][^=\n]*)=([^\n]*)/g;
+/** No space before a name's first dot: "WHERE a = 1" is the rest of the line above. */
+const settingLine = /(?<=^|\n)\s*([^#=\s.]+(?:\.[^=\n]*|[ \t]*))= *([^\n]*)/g;
 
 /** null: each line is a setting, a comment or empty. */
 function flawIn(text: string): string | null {

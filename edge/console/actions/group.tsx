@@ -72,9 +72,16 @@ export function MoveOffsets({ group }: { readonly group: Group }) {
   const isComplete = topic !== "" && (field === undefined || value !== "");
   const only = partition !== "" && { partitions: [integerOf(partition)] };
   const wanted = isComplete ? { topic, ...only, to: to(value) } : null;
+  const own = group.partitions.filter((row) => row.topic === topic);
+  const rows = new Map(own.map((row) => [row.partition, row]));
   // Members commit until they leave: the preview is made anew when they have.
   const preview = useDryRun(path, wanted, group.members.length);
-  const moves = preview.value?.items ?? [];
+  // Readers that are no members commit meanwhile. A new preview would shift twice after a lost answer.
+  const moves = (preview.value?.items ?? []).map((move) => ({
+    ...move,
+    old: rows.get(move.partition)?.offset ?? move.old,
+    start: rows.get(move.partition)?.logStartOffset ?? 0,
+  }));
   const offsets = moves.map((move) => ({ topic, partition: move.partition, offset: move.new }));
   const obstacle = obstacleOf(group);
   const caveat = useCaveat(group);
@@ -151,13 +158,10 @@ const columns: readonly Column<Move>[] = [
   },
 ];
 
-function effectOf({ name, partitions }: Group, moves: readonly Move[]): string {
+function effectOf({ name }: Group, moves: readonly (Move & { start: number })[]): string {
   if (moves.length === 0) return "The new offsets are shown here before anything is changed.";
-  const own = partitions.filter(({ topic }) => topic === moves[0].topic);
-  const starts = new Map(own.map((row) => [row.partition, row.logStartOffset]));
-  const keptBefore = (move: Move) => move.new - (starts.get(move.partition) ?? 0);
   const skipped = sum(
-    moves.map((move) => Math.max(0, Math.min(distanceOf(move), keptBefore(move)))),
+    moves.map((move) => Math.max(0, Math.min(distanceOf(move), move.new - move.start))),
   );
   const again = sum(moves.map((move) => Math.max(0, -distanceOf(move))));
   const parts = [

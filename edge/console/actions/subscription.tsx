@@ -22,7 +22,7 @@ export function CreateSubscription() {
   const [dead, setDead] = useState("");
   // PUT would replace one of that name.
   const typed = useDebounced(name);
-  const { value, problem } = useAnswer(typed ? v1(["subscriptions", typed]) : null, Infinity);
+  const { value, problem } = useAnswer(typed ? v1(["subscriptions", typed]) : null);
   const isFree = typed === name && problem?.retryable === false;
   const body = {
     group: name,

@@ -25,19 +25,18 @@ export function WriteRecord({ topic }: { readonly topic: string }) {
   if (place !== null && (answer.value ?? answer.problem) === null) return null;
   const model = place ? recordAt(place.offset, answer) : undefined;
   if (place === null || model !== undefined)
-    return <WriteForm source={topic} model={model && withEncodedAsBytes(model)} />;
+    return <WriteForm source={topic} model={model && asBytes(asBytes(model, "key"), "value")} />;
   const text = `The record cannot be read. ${answer.problem?.message ?? ""}`;
   return <ActionDialog title="Write record" effect={text} request={null} done={() => ({ text })} />;
 }
 
 /** What a schema has encoded is often valid UTF-8. Edited as text it would keep its id, pass the topic's check, and be unreadable. */
-const withEncodedAsBytes = (record: LogRecord): LogRecord => ({
-  ...record,
-  ...(record.key?.startsWith("\0") && { keyBase64: base64Of(record.key) }),
-  ...(record.value?.startsWith("\0") && { valueBase64: base64Of(record.value) }),
-});
-
-const base64Of = (text: string): string => toBase64(new TextEncoder().encode(text));
+function asBytes(record: LogRecord, part: "key" | "value"): LogRecord {
+  const text = record[part];
+  const isNamed = record.headers.some(([name]) => name === `__${part}_schema_id`);
+  if (typeof text !== "string" || !(isNamed || text.startsWith("\0"))) return record;
+  return { ...record, [`${part}Base64`]: toBase64(new TextEncoder().encode(text)) };
+}
 
 const formats = [
   ["text", "text or JSON"],
@@ -56,7 +55,7 @@ function WriteForm({ source, model }: WriteFormProps) {
   const storedKey = model?.keyBase64 ?? model?.key ?? null;
   const [key, setKey] = useState(storedKey);
   const [format, setFormat] = useState(
-    model?.valueBase64 ? "base64" : model?.value === null ? "null" : "text",
+    model?.valueBase64 !== undefined ? "base64" : model?.value === null ? "null" : "text",
   );
   const [value, setValue] = useState(model?.valueBase64 ?? model?.value ?? "");
   const [headers, setHeaders] = useState(model?.headers ?? []);
@@ -65,12 +64,15 @@ function WriteForm({ source, model }: WriteFormProps) {
   const kept =
     key !== null && key === storedKey && topic === source ? String(model!.partition) : "";
   const partition = chosen || kept;
+  // With the stored value's schema id, the node would take a text as encoded already.
+  const isRetyped = format === "text" && model?.valueBase64 !== undefined;
+  const sent = headers.filter(([name]) => !isRetyped || name !== "__value_schema_id");
   const record = {
     ...(key !== null && (model?.keyBase64 ? { keyBase64: key } : { key })),
     ...(format === "base64"
       ? { valueBase64: value.trim() }
       : { value: format === "null" ? null : value }),
-    ...(headers.length > 0 && { headers }),
+    ...(sent.length > 0 && { headers: sent }),
     ...(partition !== "" && { partition: Number(partition) }),
   };
   return (
@@ -99,7 +101,7 @@ function WriteForm({ source, model }: WriteFormProps) {
         <Field label="Topic" value={topic} set={setTopic} />
         <PartitionField placeholder={kept || "by key"} value={chosen} set={setPartition} />
       </div>
-      <HeaderFields headers={headers} set={setHeaders} />
+      <HeaderFields headers={sent} set={setHeaders} />
     </ActionDialog>
   );
 }

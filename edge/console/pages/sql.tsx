@@ -29,10 +29,7 @@ interface Result {
 export function SqlPage() {
   const [text, setText] = useState(param("sql"));
   const { results, problem, isRunning, run, stop } = useStatements();
-  const start = (sql: string): void => {
-    setText(sql);
-    if (sql.trim() !== "") void run(sql);
-  };
+  const start = (sql: string): void => void (sql.trim() !== "" && run(sql));
   return (
     <div class="page sql">
       <header class="top">

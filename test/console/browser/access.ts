@@ -78,7 +78,7 @@ test("access: signing keys, users and quotas", async () => {
   await logIn(admin, shop.admin);
   await act(admin, ["Add key", "Add key"], { Issuer: "till", "Public key": shop.publicKey });
   await admin.sees("td.name", ["shop", "till"]);
-  await act(admin, ["Revoke subject", "Revoke tokens"], { Subject: "ann" });
+  await act(admin, ["Revoke subject", "Revoke tokens"], { Subject: "ann " });
   expect(await shop.status(await shop.tokenOf("ann"), read)).toBe(401);
   await admin.isAccessible("access-signing-keys");
   await admin.click("Users");

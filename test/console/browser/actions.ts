@@ -145,11 +145,13 @@ test("offsets move to exactly what the preview showed, once the group is empty",
   expect(await tab.page.isDisabled(submitButton)).toBe(true);
   await ask(broker, "POST /v1/groups/billing/leave", { token, done: false });
   await tab.sees(".effect", "read 10 records again");
+  await ask(broker, "PATCH /v1/groups/billing/offsets", { topic: "orders", to: { offset: 6 } });
   await tab.isAccessible("move");
+  await tab.sees(".effect", "read 12 records again");
   await tab.click("Cancel");
 
   const moves = [
-    [{ "Move to": "the end" }, "skip 10 records", [10, 10]],
+    [{ "Move to": "the end" }, "skip 8 records", [10, 10]],
     [{ "Move to": "the first record" }, "read 20 records again", [0, 0]],
     [{ "Move to": "a time", "Local time": "2024-05-01T12:07" }, "skip 7 records", [4, 3]],
     [

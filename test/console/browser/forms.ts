@@ -59,19 +59,25 @@ test("a subscription is not created while it is unknown whether its name is take
   await tab.sees(".effect", "No leader");
   await tab.page.unrouteAll();
   await tab.sees(".effect", "There is a subscription billing already");
+  await tab.enter({ Name: "late" });
+  await tab.sees(`${submitButton}:enabled`, "Create");
+  await ask(broker, "PUT /v1/subscriptions/late", { ...subscription, group: "late" });
+  await tab.sees(".effect", "There is a subscription late already");
 });
 
 test("no part of a connector's settings is dropped without a word", async () => {
   await using broker = await startBroker({ jobs: { plugins } });
-  const config = { ...counter, note: "a\u2028b" };
+  const config = { ...counter, note: "a\u2028b", "of.my table": " c" };
   await ask(broker, `PUT ${counterPath}`, config);
   await using tab = await visit(broker, "connectors/count?do=edit");
   const text = await tab.page.inputValue("textarea");
-  await tab.enter({ Settings: `${text}\nquery=SELECT * FROM posts\nWHERE is_public` });
-  expect(await tab.page.isDisabled(submitButton)).toBe(true);
-  await tab.sees(".effect", "WHERE is_public");
+  for (const rest of ["WHERE is_public", "WHERE posts.hidden = 0"]) {
+    await tab.enter({ Settings: `${text}\nquery=SELECT * FROM posts\n${rest}` });
+    expect(await tab.page.isDisabled(submitButton)).toBe(true);
+    await tab.sees(".effect", rest);
+  }
   await tab.isAccessible("connector-edit");
-  await tab.enter({ Settings: `${text}\n\n # a comment` });
+  await tab.enter({ Settings: `${text}\n\n # a comment\nuntil = 1` });
   await tab.click("Save settings");
   await tab.sees(".notice", "Changed count");
   expect(await ask<object>(broker, `GET ${counterPath}`)).toEqual({ ...config, name: "count" });
@@ -118,6 +124,17 @@ test("what a schema has encoded is not offered as text to edit", async () => {
   await tab.sees(".notice", "offset 1");
   const { records } = await ask<RecordPage>(broker, "GET /v1/topics/orders/records");
   expect(records[1]).toMatchObject({ key: records[0].key, value: records[0].value });
+
+  const headers = ["key", "value"].map((part) => [`__${part}_schema_id`, "\0\0\0\0\x01"]);
+  const named = { key: "\x02k", value: "\x02v", headers };
+  await ask(broker, "POST /v1/topics/orders/records", { records: [named] });
+  await tab.page.goto("topics/orders?do=write&on=0/2");
+  expect(await tab.page.inputValue("dialog select")).toBe("base64");
+  await tab.enter({ "Value is": "text or JSON", Value: '"new"' });
+  await tab.click("Write record");
+  await tab.sees(".notice", "offset 3");
+  const decoded = await ask<RecordPage>(broker, "GET /v1/topics/orders/records?decode=true");
+  expect(decoded.records[3]).toMatchObject({ keyJson: "k", valueJson: "new", valueSchemaId: 1 });
 });
 
 test("a query that was waiting to be resumed does not paint over the next one", async () => {
@@ -250,11 +267,18 @@ test("records that were deleted unread are not shown as read, or as never writte
   await tab.sees(".end", "No record is left");
 });
 
-test("a quota's user may be written as a principal", async () => {
+test("a quota's user may be written as a principal, and a change leaves other limits", async () => {
   await using broker = await startBroker();
   await using tab = await visit(broker, "access/quotas?do=add");
   await tab.enter({ User: "User:billing ", "Write, bytes/s": "1000" });
   await tab.click("Set quota");
   await tab.sees(".notice", "changed");
   expect(await ask(broker, "GET /v1/quotas")).toMatchObject({ items: [{ user: "billing" }] });
+  await tab.click("Change");
+  await tab.enter({ "Write, bytes/s": "" });
+  const quota = { user: "billing", rates: { consumer_byte_rate: 5 } };
+  await ask(broker, "PATCH /v1/quotas", quota);
+  await tab.click("Set quota");
+  await tab.sees("dialog", []);
+  expect(await ask<object>(broker, "GET /v1/quotas")).toEqual({ items: [quota] });
 });

@@ -1,6 +1,6 @@
 // The SQL page.
 
-import { test } from "bun:test";
+import { expect, test } from "bun:test";
 import { startBroker } from "../../../src/testing/index.ts";
 import { orders, revenue } from "../../sql/node-sql.ts";
 import { visit } from "./visit.ts";
@@ -13,6 +13,7 @@ test("statements are run, a refusal is shown, and the rows of a push query chang
   await tab.sees(".problem", /NOTHING/);
   await tab.click("tables");
   await tab.sees(".result td", ["REVENUE", "REVENUE", "KAFKA", "JSON", ""]);
+  expect(await tab.page.inputValue("textarea")).toContain("SELECT nothing");
   await tab.enter({ Statements: "SELECT * FROM revenue EMIT CHANGES;" });
   await tab.click("Run");
   await tab.sees(".scope", "Live");

@@ -75,19 +75,18 @@ function AddSigningKey() {
 }
 
 function RevokeSubject({ issuer, label }: { readonly issuer: string; readonly label: string }) {
-  const [{ subject }, bind] = useFields({ subject: "" });
+  const [{ typed }, bind] = useFields({ typed: "" });
+  const subject = typed.trim();
   return (
     <ActionDialog
       title="Revoke tokens"
       effect={`Ends the tokens, sessions and tails that they have from ${issuer} now. What ${issuer} issues later works again.`}
       request={
-        subject === ""
-          ? null
-          : { method: "POST", path: v1(["revocations"]), body: { issuer, subject } }
+        subject ? { method: "POST", path: v1(["revocations"]), body: { issuer, subject } } : null
       }
       done={changed(`The tokens of ${subject} are revoked.`)}
     >
-      <Field label={label} {...bind("subject")} />
+      <Field label={label} {...bind("typed")} />
     </ActionDialog>
   );
 }

@@ -141,9 +141,7 @@ export const Users = () => (
 function AddUser() {
   const [{ user }, bind] = useFields({ user: "" });
   const name = userName(user.trim());
-  const exists = useAnswer<List<User>>(v1(["users"]), Infinity).value?.items.some(
-    (one) => one.name === name,
-  );
+  const exists = useAnswer<List<User>>(v1(["users"])).value?.items.some((one) => one.name === name);
   return (
     <ActionDialog
       title={exists ? "Replace password" : "Create user"}

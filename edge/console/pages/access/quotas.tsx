@@ -51,11 +51,9 @@ export const Quotas = () => (
 const entityOf = (text: string) => (text === "*" ? null : text || undefined);
 
 function SetQuota({ old }: { readonly old?: Quota }) {
-  const [{ user, clientId, ...texts }, bind] = useFields<string>({
-    user: "",
-    clientId: "",
-    ...Object.fromEntries(kinds.map(([name]) => [name, String(old?.rates[name] ?? "")])),
-  });
+  // Only what is edited is sent: somebody else may change the rest meanwhile.
+  const [{ user, clientId, ...texts }, bind] = useFields<string>({ user: "", clientId: "" });
+  const textOf = (name: string) => texts[name] ?? String(old?.rates[name] ?? "");
   const given = Object.entries(texts).filter(([, text]) => old !== undefined || text !== "");
   const rates = Object.fromEntries(
     given.map(([name, text]) => [name, text === "" ? null : Number(text)]),
@@ -74,8 +72,8 @@ function SetQuota({ old }: { readonly old?: Quota }) {
       title="Set quota"
       effect={
         isComplete
-          ? `For ${whose(body)}: ${limits(body) || "the quota is removed"}.${others}`
-          : "Give a user, a client id or both, and limits as numbers."
+          ? `For ${whose(body)}: ${limits({ rates: { ...old?.rates, ...rates } }) || "the quota is removed"}.${others}`
+          : `Give ${old ? `${whose(old)} other` : "a user, a client id or both, and"} limits as numbers.`
       }
       request={isComplete ? { method: "PATCH", path: v1(["quotas"]), body } : null}
       done={changed("The quota is changed.")}
@@ -87,8 +85,8 @@ function SetQuota({ old }: { readonly old?: Quota }) {
         </div>
       )}
       <div class="fields">
-        {kinds.map(([name, label]) => (
-          <Field key={name} label={label} placeholder={blank} {...bind(name)} />
+        {kinds.map(([id, label]) => (
+          <Field key={id} label={label} placeholder={blank} {...bind(id)} value={textOf(id)} />
         ))}
       </div>
     </ActionDialog>
