@@ -10,9 +10,9 @@
 import type { GroupPartition } from "../broker/group-overview.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import type { Topic } from "../broker/topics.ts";
-import type { PartitionReport } from "../partition/report.ts";
+import { withLeaving } from "../cluster/topic-state.ts";
 import type { GroupLag } from "./group-survey.ts";
-import { allTopics, offlinePartitions } from "./node-samples.ts";
+import { allTopics, likelyVoters, offlinePartitions } from "./node-samples.ts";
 
 export interface Place {
   readonly topic: Topic;
@@ -66,7 +66,7 @@ export async function surveyForKafka(
   const topics = allTopics(broker.internals.topics);
   const held = topics
     .flatMap((topic) => topic.state.assignments.map((_, partition) => ({ topic, partition })))
-    .filter((place) => replicasOf(place).includes(nodeId));
+    .filter((place) => holdersOf(place).includes(nodeId));
   const partitions = await ownPartitions(broker, held);
   const running = broker.cluster.nodes().filter(({ state }) => state === "up");
   const isFirst = running[0]?.nodeId === nodeId;
@@ -109,27 +109,26 @@ async function ownPartitions(
 ): Promise<readonly ToldPartition[]> {
   const { logs, nodeId } = broker.internals;
   const runs = (id: number | null): boolean => id !== null && broker.cluster.reaches(id);
-  const logIdOf = ({ topic, partition }: Place): string => topic.logId(partition);
   const candidates = held.filter((place) => {
     const leader = place.topic.leaderOf(place.partition);
-    return (runs(leader) ? leader : replicasOf(place).find(runs)) === nodeId;
+    return (runs(leader) ? leader : holdersOf(place).find(runs)) === nodeId;
   });
   // A replica that is not open does not know that another one leads.
-  const reports = await logs.reports(candidates.map(logIdOf));
-  const inSyncOf = (place: Place, report: PartitionReport | undefined): readonly number[] =>
-    report?.members.filter(({ inSync }) => inSync).map((one) => one.nodeId) ?? replicasOf(place);
+  const reports = await logs.reports(candidates.map((one) => one.topic.logId(one.partition)));
   return candidates
-    .map((place) => {
-      const report = reports.get(logIdOf(place));
+    .map(({ topic, partition }) => {
+      const report = reports.get(topic.logId(partition));
+      const whole = report?.members.filter((one) => one.inSync) ?? likelyVoters(topic, partition);
       // Raft takes a dead replica of an idle partition for one that has everything; a person does not.
-      const inSync = inSyncOf(place, report).filter(runs).length;
-      return { ...place, leader: report?.leader ?? null, replicas: replicasOf(place), inSync };
+      const inSync = whole.filter((one) => runs(one.nodeId)).length;
+      const replicas = topic.state.assignments[partition].map((one) => one.nodeId);
+      return { topic, partition, leader: report?.leader ?? null, replicas, inSync };
     })
     .filter(({ leader }) => leader === null || leader === nodeId);
 }
 
-function replicasOf({ topic, partition }: Place): readonly number[] {
-  return topic.state.assignments[partition].map(({ nodeId }) => nodeId);
+function holdersOf({ topic, partition }: Place): readonly number[] {
+  return withLeaving(topic.state, partition).map(({ nodeId }) => nodeId);
 }
 
 function byTopic({ groupId, partitions }: GroupLag): readonly Subjects["groupTopic"][] {

@@ -5,6 +5,7 @@
 
 import type { LocalBroker } from "../broker/local-broker.ts";
 import type { Topic, Topics } from "../broker/topics.ts";
+import type { Assignment } from "../cluster/commands.ts";
 import { majorityOf } from "../majority.ts";
 import { histogramOf, samplesOf, type Sample } from "./samples.ts";
 
@@ -50,18 +51,26 @@ export function allTopics(topics: Topics): readonly Topic[] {
 
 /** How many of the topic's partitions can have no leader, or were found without one. One that only sleeps is not offline. */
 export function offlinePartitions(broker: LocalBroker, topic: Topic): number {
-  const offline = topic.state.assignments.filter((replicas, partition) => {
+  const offline = topic.state.assignments.filter((_, partition) => {
     const leader = topic.leaderOf(partition);
     if (leader !== null && broker.cluster.reaches(leader)) return false;
-    return !reachesMajority(broker, replicas) || topic.missesLeader(partition);
+    return (
+      !reachesMajority(broker, likelyVoters(topic, partition)) || topic.missesLeader(partition)
+    );
   });
   return offline.length;
 }
 
-function reachesMajority(
-  { cluster }: LocalBroker,
-  voters: readonly { readonly nodeId: number }[],
-): boolean {
+/** The metadata does not say who votes during a move. The oldest replicas do, as a rule: new ones are learners until it ends. */
+export function likelyVoters({ state }: Topic, partition: number): Assignment {
+  const [wanted, move] = [state.assignments[partition], state.moves.get(partition)];
+  if (move?.settled !== false) return wanted;
+  if (move.sole.length > 0) return move.sole;
+  const byAge = [...wanted, ...move.removing].sort((a, b) => a.incarnation - b.incarnation);
+  return byAge.slice(0, Math.max(wanted.length, move.initial.length));
+}
+
+function reachesMajority({ cluster }: LocalBroker, voters: Assignment): boolean {
   return voters.filter(({ nodeId }) => cluster.reaches(nodeId)).length >= majorityOf(voters.length);
 }
 
