@@ -4,6 +4,7 @@
 
 import type { Client } from "../../../edge/client/client.ts";
 import { Fault } from "../../errors.ts";
+import { portions } from "../../portions.ts";
 import type { ConnectorOffset, Questions } from "../connector-spec.ts";
 import { placeOf } from "./assignment.ts";
 import { askGroup, groupOffsets, StoredOffsets } from "./offsets.ts";
@@ -31,6 +32,7 @@ export async function alterOffsets(client: Client, asked: Alteration, now: numbe
       asked.offsets?.map(({ partition, offset }) => stored.record(partition, offset)) ??
       stored.tombstones();
     if (records.length > 0) await client.atomically(records);
+    for (const some of portions(stored.tombstones("["), 10_000)) await client.atomically(some);
     return;
   }
   // Before anything moves, for it may throw. A count would repeat numbers that the cluster has lost, and targets still have.

@@ -5,6 +5,7 @@
 //   {"file":"a.log"}  {"position":120}          a part of the source, and its offset
 //   "tasks"           {"revision":7,"count":3}  all tasks of earlier revisions were fenced; so many there have been
 //   "rewinds"         1767225600                rises when somebody changes a sink's offsets
+//   [0,"orders"]      Baseline                  a topic that task 0 of a source writes (recovery-watch.ts)
 
 import type { AtomicRecord, Client, Start } from "../../../edge/client/client.ts";
 import { parseAnyNames } from "../../bytes/numeric-names.ts";
@@ -16,6 +17,15 @@ import type { Origin } from "../data.ts";
 import { positionKey, type Position } from "../plugin.ts";
 
 const unreadable = Symbol("no JSON");
+
+export interface Baseline {
+  readonly task: number;
+  readonly topic: string;
+  /** Its incarnationOf(); null: unknown, or not made yet. */
+  id: string | null;
+  /** Leader epochs, by partition. */
+  epochs: readonly number[];
+}
 
 export class StoredOffsets {
   readonly #client: Client;
@@ -47,16 +57,30 @@ export class StoredOffsets {
   }
 
   all(): { readonly partition: Position; readonly offset: Position }[] {
-    return this.#partitionKeys().flatMap((key) => {
+    return this.#keys("{").flatMap((key) => {
       const partition = orUnreadable(() => parseAnyNames(key));
       if (partition === unreadable) return [];
       return { partition: partition as Position, offset: this.#valueOf(key) as Position };
     });
   }
 
-  /** They forget every offset, readable or not. */
-  tombstones(): AtomicRecord[] {
-    return this.#partitionKeys().map((key) => ({ topic: this.#topic, key, value: null }));
+  baselines(): Baseline[] {
+    return this.#keys("[").flatMap((key) => {
+      const row = Object(this.#values.get(key)) as Baseline;
+      const hasNumbers =
+        Array.isArray(row.epochs) && [row.task, ...row.epochs].every(Number.isInteger);
+      return hasNumbers && typeof row.topic === "string" ? row : [];
+    });
+  }
+
+  async saveBaseline(value: Baseline, signal: AbortSignal): Promise<void> {
+    const key = JSON.stringify([value.task, value.topic]);
+    await this.#client.send(this.#topic, [{ key, value }], { signal });
+  }
+
+  /** They forget every offset, or by "[" every baseline, readable or not. */
+  tombstones(start: "{" | "[" = "{"): AtomicRecord[] {
+    return this.#keys(start).map((key) => ({ topic: this.#topic, key, value: null }));
   }
 
   /** null forgets it. */
@@ -104,8 +128,8 @@ export class StoredOffsets {
   }
 
   /** To be used as they are: positionKey() of a forged, nested one takes quadratic time. */
-  #partitionKeys(): string[] {
-    return [...this.#values.keys()].filter((key) => key.startsWith("{"));
+  #keys(start: "{" | "["): string[] {
+    return [...this.#values.keys()].filter((key) => key.startsWith(start));
   }
 
   #valueOf(key: string): unknown {

@@ -13,6 +13,7 @@ import { CommitQueue, type EncodedBatch } from "./commit-queue.ts";
 import type { Instance } from "./instance.ts";
 import { createTopic, StoredOffsets } from "./offsets.ts";
 import type { Progress } from "./progress.ts";
+import { RecoveryWatch } from "./recovery-watch.ts";
 import { refusedAmong } from "./refused-records.ts";
 import { creationOf } from "./topic-creation.ts";
 
@@ -38,7 +39,10 @@ export class SourceSession {
     const fence = await this.#takeOver();
     const over = new AbortController();
     const signal = AbortSignal.any([task.signal, over.signal]);
-    const commit = (records: readonly AtomicRecord[]) => this.#commit(records, fence);
+    const watch = new RecoveryWatch(task, this.#offsets);
+    const watching = watch.run(signal);
+    const commit = (records: readonly AtomicRecord[]) =>
+      watch.meet(records).then(() => this.#commit(records, fence));
     const queue = new CommitQueue(commit, () => over.abort());
     const reading = this.#read(queue, signal).catch((thrown: unknown) => {
       if (!signal.aborted) throw thrown;
@@ -51,7 +55,7 @@ export class SourceSession {
       await queue.drain().finally(() => over.abort());
     }
     if (!task.signal.aborted) task.log("info", "The source has ended");
-    await aborted(task.signal);
+    await Promise.all([watching, watch.run(task.signal)]);
   }
 
   /** Where a new revision shares the parts of the source out anew, a part's former owner may be any task of the old one: the

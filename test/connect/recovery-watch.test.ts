@@ -1,0 +1,90 @@
+// A source after a recovery, with leader epochs as the test tells them.
+
+import { afterAll, expect, spyOn, test } from "bun:test";
+import { connect } from "../../edge/client/client.ts";
+import { alterOffsets } from "../../src/connect/runtime/alter-offsets.ts";
+import { run } from "../../src/connect/runtime/connector-job.ts";
+import { StoredOffsets } from "../../src/connect/runtime/offsets.ts";
+import { RecoveryWatch } from "../../src/connect/runtime/recovery-watch.ts";
+import { startBroker } from "../../src/testing/index.ts";
+import { systemWorld } from "../../src/world.ts";
+
+const broker = await startBroker();
+const client = connect(broker.url);
+afterAll(() => broker[Symbol.asyncDispose]());
+
+/** A session that writes the topic of its name and checks once. */
+async function warns(name: string, epochs: readonly number[]): Promise<boolean> {
+  using listed = spyOn(client.admin, "listPartitions");
+  listed.mockResolvedValue(epochs.map((leaderEpoch) => ({ leaderEpoch })) as never);
+  const over = new AbortController();
+  const setTimer = (ms: number, due: () => void) =>
+    systemWorld.setTimer(ms === 2_000 ? 60_000 : 0, ms === 60_000 ? () => over.abort() : due);
+  let hasWarned = false;
+  const warn = () => (hasWarned = true);
+  const task = { client, index: 0, spec: { tasks: 1 }, world: { setTimer }, warn };
+  const stored = new StoredOffsets(client, name);
+  await stored.create();
+  const watch = new RecoveryWatch(task as never, await stored.read());
+  await watch.meet([{ topic: name }]);
+  await broker.send(name, [{ value: 1 }]);
+  await watch.run(over.signal);
+  return hasWarned;
+}
+
+test.each([
+  ["recovered", [[1], [100_002], [100_003]], 2],
+  ["behind", [[100_900], [200_003]], 1],
+  ["added", [[1], [1, 1], [1, 100_002]], 1],
+  ["copyless", [[200_003], [100_002]], 1],
+  ["leaderless", [[100_002], [0], [100_003]], 0],
+  ["restarted", [[1], [40_000], [80_000], [120_000]], 0],
+])("%s: epochs %j warn %d times", async (name, history, count) => {
+  await client.admin.createTopic(name);
+  const told = [];
+  for (const epochs of history) told.push(await warns(name, epochs));
+  expect(told).toEqual(history.map((_, at) => at >= history.length - count));
+});
+
+test("the watch begins again with changed offsets, and with a topic that is made anew", async () => {
+  await warns("a", [1]);
+  expect(await warns("a", [100_002])).toBe(true);
+  await alterOffsets(
+    client,
+    { name: "a", spec: { type: "source" } as never, tasks: 1, offsets: [] },
+    0,
+  );
+  using sent = spyOn(client, "send");
+  for (const epoch of [100_002, 100_900]) expect(await warns("a", [epoch])).toBe(false);
+  expect(sent).toHaveBeenCalledTimes(1);
+  await client.admin.deleteTopic("a");
+  expect(await warns("a", [1])).toBe(false);
+  expect(await warns("a", [100_002])).toBe(true);
+});
+
+test("a source stores its baselines despite forged ones and refusals", async () => {
+  const name = "whole";
+  const stored = new StoredOffsets(client, name);
+  await stored.create();
+  await broker.send("__connect_offsets.whole", [{ key: "[", value: { task: 0, topic: "new" } }]);
+  using listed = spyOn(client.admin, "listPartitions");
+  listed.mockImplementation(() => Promise.reject(new Error("Refused")));
+  const over = new AbortController();
+  const settings = { name, "connector.class": "datagen", topic: "new", iterations: "1" };
+  await run({
+    client,
+    index: 0,
+    spec: { name, tasks: 1, config: { settings, hidden: [] } },
+    folders: { files: null, plugins: null, secrets: null },
+    world: systemWorld,
+    signal: over.signal,
+    raiseFence: () => client.raiseFence(name),
+    mayGoOn: async () => true,
+    log: () => over.abort(),
+    answer() {},
+    warn() {},
+    report() {},
+  } as never);
+  expect((await stored.read()).all()).toHaveLength(1);
+  expect(stored.baselines()).toHaveLength(2);
+});
