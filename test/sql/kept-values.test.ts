@@ -180,3 +180,18 @@ test("the group of zero has one key", async () => {
     INSERT INTO s VALUES (1, 0, 0);`);
   expect(await outOf(sandbox)).toEqual(["[0.0,1]", "[0.0,2]"]);
 });
+
+test("one column cannot be two parts of a topic's key", async () => {
+  const sandbox = await after(`CREATE STREAM t (c INT, d INT) ${topic("t")};`);
+  const join = "FROM s JOIN t WITHIN 1 HOUR ON a = c AND a = d";
+  expect(await sandbox.run(`CREATE STREAM out AS SELECT a, v ${join}`).catch(String)).toContain(
+    "A stands for two parts",
+  );
+  await sandbox.run(`
+    CREATE STREAM other AS SELECT c, d, v ${join};
+    CREATE STREAM out AS SELECT a, v ${join} PARTITION BY a;
+    INSERT INTO s VALUES (1, 0, 3);
+    INSERT INTO t VALUES (1, 1), (1, 2);`);
+  expect(await outOf(sandbox)).toEqual(["[1,3]"]);
+  expect(sandbox.read("OTHER").map(({ key }) => key)).toEqual(['{"C":1,"D":1}']);
+});

@@ -54,6 +54,12 @@ export async function createAs(statement: CreateAs, context: Planning): Promise<
       "invalid_statement",
       `This SELECT gives a ${step.yields}: use CREATE ${step.yields.toUpperCase()} .. AS SELECT`,
     );
+  const twice = result.keys.find((key, at) => result.keys.indexOf(key) < at);
+  if (twice !== undefined)
+    fail(
+      "invalid_statement",
+      `${printName(twice.name)} stands for two parts of the key: select the columns that ON compares it with instead, or add PARTITION BY`,
+    );
   const planned = queryOf(statement.query, step, context);
   if (planned.reads.some((source) => source.name === name))
     fail("invalid_statement", `${printName(name)} cannot be made from itself`);
