@@ -17,6 +17,7 @@ import { rowTimeOf, topicWriter } from "./plan/records.ts";
 import { outputsOf, persistentResult, selectionOf, type Result } from "./plan/result.ts";
 import { lastStepsOf, sourcesOf, stepsOf, type Environment, type Step } from "./plan/steps.ts";
 import type { Stored } from "./plan/storage.ts";
+import { topicRows } from "./plan/topic-rows.ts";
 import { layoutOf } from "./plan/view-layout.ts";
 import { sameType, type Row, type SqlType } from "./types.ts";
 import { canonical } from "./values.ts";
@@ -46,7 +47,7 @@ export function persistentGraph(query: PersistentQuery, given: Environment = {})
   const flow = result.step.yields === "table" ? emit(rows) : rows;
   if (target.topic !== undefined && query.role !== "keep")
     sink(
-      target.kind === "table" && target.keys.length === 1 ? keyed(flow) : flow,
+      target.kind === "table" ? topicRows(flow, result.step, given) : flow,
       topicWriter(target as Stored),
     );
   const layouts = new Map<string, ViewLayout>();
@@ -60,10 +61,6 @@ export function persistentGraph(query: PersistentQuery, given: Environment = {})
   }
   return { graph: wiring.graph, from: startsOf(query, result.step), layouts };
 }
-
-/** Without the NULL group of a subquery: a compacted topic takes no record without a key, and Protobuf would make it 0. */
-const keyed = (table: Flow<Row>): Flow<Row> =>
-  map<Row, Row>(table, (change, send) => (change.key as Row)[0] !== null && send(change));
 
 /** The last steps, if one of them may judge a row otherwise than it did when the row came. */
 function volatileStepsOf(top: Step): Step[] {

@@ -4,6 +4,7 @@ import { expect, test } from "bun:test";
 import { createFormat } from "../../src/sql/formats/format.ts";
 import { builtIn } from "../../src/sql/functions/catalogue.ts";
 import { defineFunction } from "../../src/sql/functions/define.ts";
+import { persistentGraph } from "../../src/sql/run.ts";
 import { Sandbox } from "../../src/sql/sandbox.ts";
 import {
   arrayOf,
@@ -194,4 +195,27 @@ test("one column cannot be two parts of a topic's key", async () => {
     INSERT INTO t VALUES (1, 1), (1, 2);`);
   expect(await outOf(sandbox)).toEqual(["[1,3]"]);
   expect(sandbox.read("OTHER").map(({ key }) => key)).toEqual(['{"C":1,"D":1}']);
+});
+
+test("two rows of a FULL JOIN with one key neither overwrite nor delete each other", async () => {
+  const logged: unknown[] = [];
+  const sandbox = new Sandbox({ environment: { log: (error) => logged.push(error) } });
+  await sandbox.run(`
+    CREATE TABLE x (a INT PRIMARY KEY, b INT PRIMARY KEY, v INT) ${topic("x")};
+    CREATE TABLE y (a INT PRIMARY KEY, b INT PRIMARY KEY, w INT) ${topic("y")};
+    CREATE TABLE out AS SELECT ROWKEY, ROWKEY_1, IFNULL(v, w) AS n
+      FROM x FULL JOIN y ON x.a = y.a AND x.b = y.b WHERE v > 0 OR w > 0;`);
+  // 0 takes the row away.
+  for (const [table, n] of ["x1", "y2", "y0", "x3", "y4", "x0", "y0"])
+    await sandbox.run(`INSERT INTO ${table} VALUES (1, NULL, ${n})`);
+  expect(sandbox.read("OUT").map(({ value }) => value)).toEqual([
+    '{"N":1}',
+    '{"N":3}',
+    '{"N":4}',
+    null,
+  ]);
+  expect(logged).toHaveLength(2);
+  // With another line, a query that an earlier version began would stop.
+  const [query] = sandbox.catalogue.queries.values();
+  expect(persistentGraph(query).graph.fingerprint().split("\n")).toHaveLength(3);
 });
