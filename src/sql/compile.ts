@@ -33,6 +33,8 @@ export interface Scope {
   readonly clock?: Clock;
   /** What SET has set; `ksql.functions.collect_list.limit` and `.collect_set.limit` are read. */
   readonly properties?: Readonly<Record<string, unknown>>;
+  /** An earlier version may have accepted it, so a literal that overflows is null and logged, not refused. */
+  readonly isStored?: true;
 }
 
 export interface Compiled {

@@ -109,9 +109,15 @@ export class Generator {
       return { is: "value", type: codes[at].type, isLiteral: codes[at].constant !== undefined };
     });
     const { overload, parameters, types, result } = chooseOverload<Made>(definition, shapes);
-    const args = codes.map((code, at) =>
-      this.program.guarded(types[at] ? this.cast(code, types[at]) : code),
-    );
+    const args = codes.map((code, at) => {
+      const arg = types[at] ? this.cast(code, types[at]) : code;
+      if (code.constant && !arg.constant && arg.type?.kind === "DECIMAL" && !this.#scope.isStored)
+        fail(
+          "type_mismatch",
+          `${printExpression(call.args[at])} does not fit the ${typeText(arg.type)} that ${definition.name} takes here: CAST the argument before it to a wider one`,
+        );
+      return this.program.guarded(arg);
+    });
     const constants = args.flatMap(({ constant }, at) => {
       if (!parameters[at].isConstant) return [];
       if (constant !== undefined) return [constant.value];

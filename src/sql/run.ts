@@ -74,7 +74,7 @@ function volatileStepsOf(top: Step): Step[] {
 function wiringOf({ settings }: StreamingQuery, given: Environment): Wiring {
   return {
     graph: new Graph(),
-    environment: { ...given, properties: settings },
+    environment: { ...given, properties: settings, isStored: true },
     settings,
     current: { headers: undefined },
   };

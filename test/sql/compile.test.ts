@@ -91,6 +91,11 @@ test.each(
   ARRAY_REMOVE(ARRAY[0E0 / 0, 1E0], 0E0 / 0) ==> [1.0]
   ARRAY[FROM_DAYS(1)] = ARRAY[FROM_UNIXTIME(86400000)] ==> true
   IFNULL(big, 0) ==> 9007199254740993
+  IFNULL(NULLIF(price, 12.5), -99) ==> -99.00
+  IFNULL(NULLIF(price, 12.5), 100) ==> type_mismatch
+  COALESCE(NULLIF(price, 12.5), -100.5, 1) ==> type_mismatch
+  ARRAY_CONTAINS(ARRAY[price, NULL], 100) ==> type_mismatch
+  CASE WHEN no_bool THEN price ELSE 100 END ==> 100.00
   IFNULL(no_int, 'a') ==> type_mismatch
   NO_SUCH(1) ==> unknown_function
   SUM(1) ==> invalid_statement

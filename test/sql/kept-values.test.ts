@@ -219,3 +219,16 @@ test("two rows of a FULL JOIN with one key neither overwrite nor delete each oth
   const [query] = sandbox.catalogue.queries.values();
   expect(persistentGraph(query).graph.fingerprint().split("\n")).toHaveLength(3);
 });
+
+test("a stored query with a literal beyond its DECIMAL runs, is explained and is followed", async () => {
+  const sandbox = await after(
+    "CREATE VIEW out AS SELECT MAX(IFNULL(CAST(v AS DECIMAL(4, 2)), 77)) AS n FROM s;",
+  );
+  const [query] = sandbox.catalogue.queries.values();
+  for (const stored of [query, sandbox.catalogue.sources.get("OUT")!.definition!])
+    Object.assign(stored, { select: stored.select.replace("77", "100") });
+  persistentGraph(query);
+  await sandbox.run(`EXPLAIN ${query.id}; INSERT INTO s VALUES (0, 0, 5);`);
+  await sandbox.run("CREATE OR REPLACE VIEW next AS SELECT * FROM out;".repeat(2));
+  expect(await outOf(sandbox)).toEqual(["[5.00]"]);
+});

@@ -11,7 +11,15 @@ import { change } from "./change.ts";
 import { describeStep } from "./describe-steps.ts";
 import { selectionOf } from "./result.ts";
 import type { Dialect } from "./select.ts";
-import { inputsOf, lastStepsOf, scopeOf, stepsOf, type Environment, type Step } from "./steps.ts";
+import {
+  asStored,
+  inputsOf,
+  lastStepsOf,
+  scopeOf,
+  stepsOf,
+  type Environment,
+  type Step,
+} from "./steps.ts";
 
 /** A plan to do nothing, where IF NOT EXISTS finds the name taken. Throws SqlError where that is an error. */
 export function checkName(
@@ -122,6 +130,9 @@ function aggregatedTypes(top: Step, environment: Environment): unknown[] {
     .flatMap(({ calls, input }) =>
       calls
         .filter((call) => call.distinct || call.name.toUpperCase() !== "COUNT")
-        .map((call) => compileAggregate(call, scopeOf(input.slots, environment)).argumentTypes),
+        .map(
+          (call) =>
+            compileAggregate(call, scopeOf(input.slots, asStored(environment))).argumentTypes,
+        ),
     );
 }

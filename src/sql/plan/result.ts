@@ -11,7 +11,7 @@ import { fail } from "../errors.ts";
 import { printExpression, printName } from "../printer.ts";
 
 import { analyse, reopened, type Dialect, type Output, type Selection } from "./select.ts";
-import { sameExpression, type Environment, type KeyPart, type Step } from "./steps.ts";
+import { asStored, sameExpression, type Environment, type KeyPart, type Step } from "./steps.ts";
 
 export interface Result {
   readonly step: Step;
@@ -26,7 +26,7 @@ export function selectionOf(
   context: { environment: Environment; dialect: Dialect },
 ): Selection {
   const { query: tree, sources } = reopened(query);
-  return analyse(tree, { ...context, sources });
+  return analyse(tree, { ...context, sources, environment: asStored(context.environment) });
 }
 
 export function persistentResult(query: PersistentQuery, environment: Environment): Result {

@@ -33,6 +33,7 @@ import { aggregated, callsIn, keyOf } from "./grouping.ts";
 import { joinAll, rekeyed } from "./joins.ts";
 import { Names, spend, termsMax, type Budget, type Input } from "./names.ts";
 import {
+  asStored,
   column,
   isAmong,
   sameExpression,
@@ -230,6 +231,7 @@ function recomputed(view: Source, alias: string, context: Context): Input {
   const { step, outputs } = select(query, {
     ...context,
     sources,
+    environment: asStored(context.environment),
     named: new Map(),
     dialect: "standard",
   });

@@ -88,6 +88,12 @@ export interface Joining {
 /** What expressions are compiled with, beside a row's slots. */
 export type Environment = Omit<Scope, "slotOf">;
 
+/** For a query that was planned before. */
+export const asStored = (environment: Environment): Environment => ({
+  ...environment,
+  isStored: true,
+});
+
 export function shapeOf({ yields, slots, key, window }: Shape): Shape {
   return { yields, slots, key, window };
 }
