@@ -247,11 +247,13 @@ test("a Protobuf decimal of too many bytes is refused before its digits are work
   expect(() => format.decode(bytes)).toThrow("1000 bytes");
 });
 
-test("NaN and the infinities are kept, or else refused", () => {
+test("NaN and the infinities are kept, but under a JSON Schema that was given", () => {
   const [columns, row] = ["D DOUBLE, E DOUBLE", [NaN, -Infinity]];
-  for (const name of ["JSON", "AVRO", "PROTOBUF"] as const) {
+  for (const name of ["JSON", "JSON_SR", "AVRO", "PROTOBUF"] as const) {
     const format = formatOf(specOf(name, columns));
     expect(format.decode(format.encode(row))).toEqual(row);
   }
-  expect(() => formatOf(specOf("JSON_SR", columns)).encode(row)).toThrow(SqlError);
+  const spec = specOf("JSON_SR", columns);
+  const schema = { id: 1, source: schemaToRegister(spec)! };
+  expect(() => formatOf({ ...spec, schema }).encode(row)).toThrow(SqlError);
 });

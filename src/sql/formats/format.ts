@@ -282,14 +282,15 @@ function schemaCodec(language: Language, source: SchemaSource, spec: FormatSpec)
   const read = jsonTextReader(written, (json) => toPlain(shape, json));
   const write = jsonTextWriter(type);
   const mayBeFiner = language === avro && spec.schema !== undefined;
+  // Rows fit a schema that was made of their columns, but for "NaN" and the infinities, which ksqlDB writes too.
+  const isUnchecked = language === jsonSchema && spec.schema === undefined;
   return {
     read: (bytes) => read(codec.decode(bytes)),
     write(value) {
       const text = write(value);
       const plain: unknown = /\d[.E]|\d{16}/.test(text) ? parseExact(text) : parseAnyNames(text);
-      return codec.encode(
-        JSON.stringify(fromPlain(shape, mayBeFiner ? markTimes(plain, type) : plain)),
-      );
+      const shaped = JSON.stringify(fromPlain(shape, mayBeFiner ? markTimes(plain, type) : plain));
+      return isUnchecked ? bytesOfText(shaped) : codec.encode(shaped);
     },
   };
 }
