@@ -70,6 +70,10 @@ describe("a pull query", () => {
     ["SELECT customer FROM orders WHERE id = 9007199254740993", [["bob"]]],
     ["SELECT customer FROM orders WHERE id = 9007199254740992", []],
     [
+      "SELECT c.id FROM orders a JOIN wide b ON b.id = total - 8 JOIN orders c ON c.id = a.id",
+      [[2]],
+    ],
+    [
       "SELECT id, tags FROM orders WHERE total < 0",
       [[9007199254740993n, [[9007199254740993n, new Uint8Array([1]), Infinity]]]],
     ],

@@ -46,15 +46,28 @@ export interface Found {
 export const jsonColumn: ColumnReference = { kind: "column", name: "" };
 
 export class Frame {
-  readonly row: Value[] = [];
+  readonly row: Value[];
   readonly inputs: Input[] = [];
   /** Whether it names a column of a SELECT around it. */
   isCorrelated = false;
   readonly #outer: ((node: ColumnReference) => Slot) | undefined;
 
   /** `outer` gives the columns of the SELECTs around this one. */
-  constructor(outer: ((node: ColumnReference) => Slot) | undefined) {
+  constructor(outer: ((node: ColumnReference) => Slot) | undefined, row: Value[] = []) {
     this.#outer = outer;
+    this.row = row;
+  }
+
+  /** The same row as the ON of that input sees it: without what is joined later. */
+  upTo(place: number): Frame {
+    const part = new Frame(this.#outer && ((node) => this.#outerSlot(node)), this.row);
+    part.inputs.push(...this.inputs.slice(0, place + 1));
+    return part;
+  }
+
+  #outerSlot(node: ColumnReference): Slot {
+    this.isCorrelated = true;
+    return this.#outer!(node);
   }
 
   /** Throws SqlError (invalid_statement). */
@@ -96,10 +109,7 @@ export class Frame {
   /** Throws SqlError (unknown_column). */
   slotOf(node: ColumnReference): Slot {
     const found = this.find(node);
-    if (found === undefined && this.#outer !== undefined) {
-      this.isCorrelated = true;
-      return this.#outer(node);
-    }
+    if (found === undefined && this.#outer !== undefined) return this.#outerSlot(node);
     if (found === undefined) {
       const there = this.inputs.flatMap(({ columns }) =>
         columns.map(({ name }) => printName(name)),

@@ -15,7 +15,7 @@ import type { Context } from "./select.ts";
 
 export interface From {
   readonly frame: Frame;
-  readonly scope: Scope;
+  readonly scopeOf: (frame: Frame) => Scope;
   readonly context: Context;
   readonly joins: readonly Join[];
   readonly where: Expression | undefined;
@@ -30,41 +30,38 @@ const once: Steps = () => [null];
 
 /** The rows that pass ON and WHERE. To be called when all other expressions of the SELECT have their slots. */
 export function rowsOf(from: From): Steps {
-  const { frame, scope, joins, where } = from;
-  const conditions = joins.map(({ on }, at) => {
-    // Neither ON nor a subquery in it sees what is joined later.
-    const later = frame.inputs.splice(at + 2);
-    const matches = on && compileCondition(on, scope);
-    frame.inputs.push(...later);
-    return matches;
+  const { frame, scopeOf, joins, where } = from;
+  const joinings = frame.inputs.map((input, at): Joining => {
+    const [join, seen] = [joins[at - 1] ?? { type: "cross" }, frame.upTo(at)];
+    const scope = scopeOf(seen);
+    return { from, input, join, seen, scope, matches: testOf(join.on, scope) };
   });
-  const passes = where === undefined ? () => true : compileCondition(where, scope);
-  let steps = once;
-  for (const [at, input] of frame.inputs.entries()) {
-    const join = joins[at - 1] ?? { type: "cross" };
-    steps = joined(steps, { from, input, join, matches: conditions[at - 1] ?? (() => true) });
-  }
+  const passes = testOf(where, scopeOf(frame));
+  const steps = joinings.reduce(joined, once);
   return function* () {
     for (const step of steps()) if (passes(frame.row)) yield step;
   };
 }
 
+const testOf = (condition: Expression | undefined, scope: Scope): ((row: Row) => boolean) =>
+  condition === undefined ? () => true : compileCondition(condition, scope);
+
 interface Joining {
   readonly from: From;
   readonly input: Input;
   readonly join: Pick<Join, "type" | "on">;
+  /** The inputs up to this one, and their scope. */
+  readonly seen: Frame;
+  readonly scope: Scope;
   readonly matches: (row: Row) => boolean;
 }
 
 function joined(before: Steps, joining: Joining): Steps {
-  const { from, input, join, matches } = joining;
-  const { frame, context } = from;
-  const { row } = frame;
+  const { from, input, join, seen, matches } = joining;
+  const [{ context }, { row }] = [from, seen];
   const reader = readerOf(joining);
   const slots = [...input.slots.values()];
-  const earlier = frame.inputs
-    .slice(0, frame.inputs.indexOf(input))
-    .flatMap((one) => [...one.slots.values()]);
+  const earlier = seen.inputs.slice(0, -1).flatMap((one) => [...one.slots.values()]);
   const put = (values: Row | null) => {
     context.tick();
     for (let at = 0; at < slots.length; at++) row[slots[at]] = values === null ? null : values[at];
@@ -101,11 +98,11 @@ interface Reader {
 /** Look-ups that are remembered, counted in rows: many orders have one customer. */
 const rememberedMax = 50_000;
 
-function readerOf({ from, input, join }: Joining): Reader {
-  const { frame, scope, context, where } = from;
-  const [ofJoin, ofWhere] = [join.on, where].map((condition) =>
-    restrictionsOf(condition, input, frame),
-  );
+function readerOf(joining: Joining): Reader {
+  const { from, input, join, seen } = joining;
+  const { frame, context, where } = from;
+  const ofJoin = restrictionsOf(join.on, input, seen);
+  const ofWhere = restrictionsOf(where, input, frame);
   // A right join keeps the rows that fail its ON.
   const constant = [...(keepsRight(join) ? [] : ofJoin), ...ofWhere].filter(
     ({ isConstant }) => isConstant,
@@ -114,11 +111,11 @@ function readerOf({ from, input, join }: Joining): Reader {
     ({ isConstant, operator, operands }) =>
       !isConstant && operator === "=" && operands.length === 1,
   );
-  const read = scanOf(input, { from, restrictions: constant });
+  const read = scanOf(joining, constant);
   let kept: Row[] | undefined;
   const all = () => (kept ??= Array.from(read(), (values) => (context.tick(), values)));
   if (input === frame.inputs[0] && !frame.isCorrelated) return { candidates: read, all };
-  const keys = ties.flatMap((tie) => keyOf(tie, { input, scope }) ?? []);
+  const keys = ties.flatMap((tie) => keyOf(tie, joining) ?? []);
   if (keys.length === 0) return { candidates: all, all };
   const wanted = () => joinKey(keys.map((key) => key.wanted(frame.row)));
   const leads =
@@ -132,10 +129,7 @@ function readerOf({ from, input, join }: Joining): Reader {
       all,
     };
   }
-  const lookUp = scanOf(input, {
-    from,
-    restrictions: [...keys.map(({ tie }) => tie), ...constant],
-  });
+  const lookUp = scanOf(joining, [...keys.map(({ tie }) => tie), ...constant]);
   return { candidates: remembered(wanted, lookUp), all };
 }
 
@@ -161,7 +155,7 @@ function joinKey(parts: readonly Value[]): Value {
 }
 
 /** Both sides of an equality in the type in which they are compared. `isExact`: an index can be asked for it. */
-function keyOf(tie: Restriction, { input, scope }: { input: Input; scope: Scope }) {
+function keyOf(tie: Restriction, { input, scope }: Joining) {
   const [{ column }, other] = [tie, compile(tie.operands[0], scope)];
   const ownType = input.columns[column].type;
   const type = other.type && comparedType(ownType, other.type);
@@ -191,10 +185,10 @@ function keyOf(tie: Restriction, { input, scope }: { input: Input; scope: Scope 
 
 /** What reads the input anew, within the restrictions as they are for the row at hand. */
 function scanOf(
-  input: Input,
-  { from, restrictions }: { from: From; restrictions: readonly Restriction[] },
+  { from, input, scope }: Joining,
+  restrictions: readonly Restriction[],
 ): () => Iterable<Row> {
-  const { frame, scope, context } = from;
+  const { frame, context } = from;
   const columns = [...input.slots.keys()];
   if ("selection" in input.origin) {
     const { selection } = input.origin;

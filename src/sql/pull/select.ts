@@ -55,9 +55,7 @@ export function select(
   const frame = new Frame(outer);
   for (const relation of [query.from, ...query.joins.map((join) => join.relation)])
     frame.add(inputOf(relation, { context, place: frame.inputs.length }));
-  const rowScope = scopeOf(frame, context, (node) =>
-    node.kind === "column" ? frame.slotOf(node) : undefined,
-  );
+  const rowScope = scopeOf(frame, context);
   const outputs = outputsOf(query.select, frame, rowScope);
   const { groupBy, having, orderBy } = withOutputs(query, outputs, frame);
   const expressions = [...outputs, ...orderBy].map(({ expression }) => expression);
@@ -66,13 +64,7 @@ export function select(
     having !== undefined ||
     expressions.flatMap(nodesOf).some((node) => isAggregate(node, rowScope));
   const groups = isGrouped ? new Groups(groupBy, frame, rowScope) : undefined;
-  const scope = groups
-    ? scopeOf(
-        frame,
-        context,
-        (node) => groups.slotOf(node) ?? (node.kind === "column" ? frame.slotOf(node) : undefined),
-      )
-    : rowScope;
+  const scope = scopeOf(frame, context, groups);
   const sorts = isGrouped ? undefined : sortsOf(orderBy, { frame, query });
   const { types, evaluate } = compileRow(
     sorts ? expressions.slice(0, outputs.length) : expressions,
@@ -87,7 +79,7 @@ export function select(
     : ({ order: "any", expected: Infinity } as const);
   const steps = rowsOf({
     frame,
-    scope: rowScope,
+    scopeOf: (seen) => scopeOf(seen, context),
     context,
     joins: query.joins,
     where: query.where,
@@ -164,13 +156,15 @@ function inputOf(
   return viewInput(table, alias);
 }
 
-function scopeOf(frame: Frame, context: Context, slotOf: Scope["slotOf"]): Scope {
+function scopeOf(frame: Frame, context: Context, groups?: Groups): Scope {
   const { functions, log } = context;
   const scope: Scope = {
     functions,
     log,
-    slotOf: (node) =>
-      "query" in node ? subquerySlot(node, { frame, scope, context }) : slotOf(node),
+    slotOf(node) {
+      if ("query" in node) return subquerySlot(node, { frame, scope, context });
+      return groups?.slotOf(node) ?? (node.kind === "column" ? frame.slotOf(node) : undefined);
+    },
   };
   return scope;
 }
