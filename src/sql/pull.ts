@@ -85,9 +85,12 @@ export class Pulls {
   async lines(
     query: Query,
     tables: readonly ViewTable[],
-    { times, ...limits }: Limits & Pick<Question, "times"> = {},
+    { settings = {}, ...limits }: Limits & Pick<Question, "settings"> = {},
   ): Promise<Lines> {
-    const { rows, ...rest } = await this.#answer({ query, tables, asLines: true, times }, limits);
+    const { rows, ...rest } = await this.#answer(
+      { query, tables, asLines: true, settings },
+      limits,
+    );
     const pieces = rows.map(([piece]) => piece as string);
     const chars = pieces.reduce((sum, { length }) => sum + length, 0);
     if (chars > smallCharsMax && this.#heldChars + chars > heldCharsMax)

@@ -11,7 +11,7 @@ import { sink, view, type OutputRecord } from "../dataflow/ports.ts";
 import type { ViewLayout } from "../streams/runtime/view-row.ts";
 import { castOf } from "./cast.ts";
 import type { PersistentQuery, StreamingQuery } from "./catalogue.ts";
-import { jsonRowWriter, type TimeForm } from "./formats/json-values.ts";
+import { jsonRowWriter } from "./formats/json-values.ts";
 import { flowOf, rowOf, type Wiring } from "./plan/flows.ts";
 import { rowTimeOf, topicWriter } from "./plan/records.ts";
 import { outputsOf, persistentResult, selectionOf, type Result } from "./plan/result.ts";
@@ -173,18 +173,14 @@ export function pushedRow({ key, value, headers, timestamp }: OutputRecord): Pus
 const deletedMark: readonly Header[] = [["deleted", null]];
 
 /** For a push query: its outputs are for `pushedRow()`, and no topic. Throws as `persistentGraph()` does. */
-export function transientGraph(
-  query: StreamingQuery,
-  given: Environment = {},
-  times?: TimeForm,
-): Runnable {
+export function transientGraph(query: StreamingQuery, given: Environment = {}): Runnable {
   const wiring = wiringOf(query, given);
   const { step, outputs } = selectionOf(query, {
     environment: wiring.environment,
     dialect: "ksql",
   });
   const evaluate = rowOf(expressionsOf(outputs), step, wiring);
-  const [keyText, rowText] = [jsonRowWriter(step.key), jsonRowWriter(outputs, times)];
+  const [keyText, rowText] = [jsonRowWriter(step.key), jsonRowWriter(outputs, query.settings)];
   // Behind its parts a key may have marks, by which joinSide() keeps rows with a NULL apart.
   const keyOf = ({ key, window }: Change<Row>): string =>
     keyText(step.key.map(({ type }, at) => canonical((key as Row)[at], type))) +

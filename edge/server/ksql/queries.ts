@@ -2,6 +2,7 @@
 
 import { Fault, type Refusal } from "../../../src/errors.ts";
 import { fail } from "../../../src/sql/errors.ts";
+import { timesAsTexts } from "../../../src/sql/formats/json-values.ts";
 import type { Done, Head, ResultRow, SqlEvent } from "../../../src/sql/server/events.ts";
 import { typeText } from "../../../src/sql/types.ts";
 import type { HttpAnswer } from "../../http/message.ts";
@@ -93,7 +94,7 @@ async function answerQuery(call: RouteContext, wanted: Form): Promise<HttpAnswer
   const request = { ...asked, properties: { "auto.offset.reset": "latest", ...asked.properties } };
   try {
     const scriptCall = new ScriptCall(call);
-    const script = await scriptCall.script(request, "texts");
+    const script = await scriptCall.script(request);
     const kinds = script.statements
       .map(({ statement }) => statement.kind)
       .filter((kind) => kind !== "set" && kind !== "define");
@@ -103,7 +104,7 @@ async function answerQuery(call: RouteContext, wanted: Form): Promise<HttpAnswer
         "This endpoint takes one SELECT or PRINT; other statements go to '/ksql'",
       );
     const form = kinds[0] === "print" ? printed : wanted;
-    return await scriptCall.stream(textsOf(script.run(), { form, scriptCall }), {
+    return await scriptCall.stream(textsOf(script.run(timesAsTexts), { form, scriptCall }), {
       type: form.type,
       idle: "\n",
       broken: (why) => `${form.broken(why)}${form.isArray ? "]" : ""}\n`,

@@ -59,9 +59,9 @@ export class ScriptCall {
   }
 
   /** Its trees and parameters count as held for the caller: it may wait long, for steps or for its reader. Throws SqlError. */
-  async script(request: SqlRequest, times?: ScriptParts["times"]): Promise<Script> {
+  async script(request: SqlRequest): Promise<Script> {
     this.call.keep(request.sql.length * treeBytesPerChar + weightOfValue(request));
-    return (this.#script = new Script({ ...(await this.parts()), times }, request));
+    return (this.#script = new Script(await this.parts(), request));
   }
 
   /** Ends what runs. With `why`, that is the answer's last word. */

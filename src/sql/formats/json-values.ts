@@ -214,7 +214,10 @@ function kindOf(json: unknown): string {
 }
 
 /** "texts": ISO 8601, as ksqlDB's REST API has them in rows. Within a STRUCT it has numbers too. Default: "numbers". */
-export type TimeForm = "numbers" | "texts";
+type TimeForm = "numbers" | "texts";
+
+/** Among the settings of a query, for its rows. */
+export const timesAsTexts = { times: "texts" } as const;
 
 /** What writes values of a type as JSON text. NaN and the infinities are strings. */
 export function jsonTextWriter(type: SqlType, times?: TimeForm): (value: Value) => string {
@@ -225,7 +228,7 @@ export function jsonTextWriter(type: SqlType, times?: TimeForm): (value: Value) 
 /** What writes a row as a JSON array. */
 export function jsonRowWriter(
   columns: readonly { type: SqlType }[],
-  times?: TimeForm,
+  { times }: { readonly times?: TimeForm } = {},
 ): (row: List) => string {
   const writers = columns.map(({ type }) => jsonTextWriter(type, times));
   return (row) => `[${writers.map((write, at) => write(row[at])).join()}]`;

@@ -2,14 +2,15 @@
 
 import type { SqlRow } from "../../journal/sqlite.ts";
 import type { ViewTable } from "../../views/table.ts";
+import type { Settings } from "../catalogue.ts";
 import { fail } from "../errors.ts";
-import { jsonRowWriter, type TimeForm } from "../formats/json-values.ts";
+import { jsonRowWriter } from "../formats/json-values.ts";
 import type { Functions } from "../functions/catalogue.ts";
 import type { Query } from "../syntax.ts";
 import type { Row } from "../types.ts";
 import { sizeOf } from "../values.ts";
 import { nestedChars } from "./cost.ts";
-import type { ResultColumn } from "./frame.ts";
+import type { ResultColumn, Selection } from "./frame.ts";
 import type { Scan } from "./scan.ts";
 import { select } from "./select.ts";
 
@@ -20,8 +21,7 @@ export interface Question {
   readonly tables: readonly ViewTable[];
   /** Each row of the Answer is then one text: the JSON arrays of some rows, with line breaks between them. */
   readonly asLines?: boolean;
-  /** In those lines. */
-  readonly times?: TimeForm | undefined;
+  readonly settings?: Settings;
 }
 
 export interface Answer {
@@ -48,7 +48,7 @@ export interface Means {
 
 /** Throws SqlError, and what the means throw. */
 export function answer(question: Question, { functions, scan, tick }: Means): Answer {
-  const { query, tables, asLines = false, times } = question;
+  const { query, tables, asLines = false, settings = {} } = question;
   const errors = new Set<string>();
   const ends: unknown[] = [];
   const check = () => {
@@ -68,7 +68,7 @@ export function answer(question: Question, { functions, scan, tick }: Means): An
     fail("limit_exceeded", "The types of the result are too large: ask for fewer nested columns");
   const rows: Row[] = [];
   let bytes = 0;
-  for (const row of asLines ? piecesOf(selection, check, times) : selection.rows()) {
+  for (const row of asLines ? piecesOf(selection, check, settings) : selection.rows()) {
     if ((bytes += sizeOf(row)) > answerBytesMax)
       fail(
         "limit_exceeded",
@@ -81,12 +81,8 @@ export function answer(question: Question, { functions, scan, tick }: Means): An
 }
 
 /** A text may be far longer than its values, for each STRUCT repeats the names of its fields. */
-function* piecesOf(
-  selection: ReturnType<typeof select>,
-  tick: () => void,
-  times?: TimeForm,
-): Generator<Row> {
-  const write = jsonRowWriter(selection.columns, times);
+function* piecesOf(selection: Selection, tick: () => void, settings: Settings): Generator<Row> {
+  const write = jsonRowWriter(selection.columns, settings);
   let piece = "";
   for (const row of selection.rows()) {
     piece += `${piece && "\n"}${write(row)}`;

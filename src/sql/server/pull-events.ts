@@ -1,7 +1,7 @@
 // A pull query over views, from this node's copies of them.
 
 import { topicOfView } from "../../views/table.ts";
-import { sourceNamed } from "../catalogue.ts";
+import { sourceNamed, type Settings } from "../catalogue.ts";
 import type { Query } from "../syntax.ts";
 import type { SqlEvent } from "./events.ts";
 import { warningOfFailure } from "./failing-queries.ts";
@@ -13,14 +13,15 @@ interface Pull {
   readonly query: Query;
   readonly views: readonly string[];
   readonly text: string;
+  readonly settings: Settings;
 }
 
 /** Throws SqlError or Fault. */
 export async function* pullEvents(
   parts: ScriptParts,
-  { query, views: names, text, stored }: Pull,
+  { query, views: names, text, settings, stored }: Pull,
 ): AsyncGenerator<SqlEvent> {
-  const { rights, views, step, signal, owner, times } = parts;
+  const { rights, views, step, signal, owner } = parts;
   const { sources } = stored.catalogue;
   await parts.throttleRead();
   for (const name of names) rights.demand("read", topicOfView(name));
@@ -29,7 +30,7 @@ export async function* pullEvents(
   for (const name of names)
     if (!sources.has(name) && (await reader.appOf(name)) === null) sourceNamed(sources, name);
   using result = await reader.read(names, (tables) =>
-    reader.pulls.lines(query, tables, { signal, principal: owner.principal, times }),
+    reader.pulls.lines(query, tables, { signal, principal: owner.principal, settings }),
   );
   const columns = result.columns.map(({ name, type, isKey }) => ({ name, type, key: isKey }));
   yield { type: "head", text, queryId: "", columns, reads: "view" };

@@ -10,7 +10,6 @@ import type { Positions } from "../../streams/runtime/changelog-format.ts";
 import { runTransient } from "../../streams/runtime/transient.ts";
 import type { Source, StreamingQuery } from "../catalogue.ts";
 import { fail } from "../errors.ts";
-import type { TimeForm } from "../formats/json-values.ts";
 import type { PushPlan } from "../plan.ts";
 import { startOf } from "../plan/properties.ts";
 import { pushedRow, transientGraph } from "../run.ts";
@@ -22,7 +21,6 @@ interface Push {
   readonly text: string;
   readonly environment: RunEnvironment;
   readonly cursor: string | undefined;
-  readonly times?: TimeForm | undefined;
 }
 
 /** Of one event, so that it fits into an answer of the Worker. */
@@ -32,7 +30,7 @@ export async function* pushEvents(context: TaskContext, push: Push): AsyncGenera
   const { plan, text, environment } = push;
   const { limit = Infinity } = plan;
   const given = push.cursor === undefined ? undefined : readCursor(push.cursor);
-  const { graph, from } = transientGraph(wholeTables(plan.query), environment, push.times);
+  const { graph, from } = transientGraph(wholeTables(plan.query), environment);
   const { streams, tables } = topicsOf(plan.query);
   // A topic that is also read as a table is read again, and would repeat the stream's records.
   const resumes = plan.resumes && !streams.some((topic) => tables.includes(topic));

@@ -14,9 +14,8 @@ import { Fault } from "../../errors.ts";
 import type { Jobs } from "../../jobs/job.ts";
 import type { Views } from "../../views/views.ts";
 import { within, type World } from "../../world.ts";
-import type { CatalogueChange } from "../catalogue.ts";
+import type { CatalogueChange, Settings } from "../catalogue.ts";
 import { fail, SqlError } from "../errors.ts";
-import type { TimeForm } from "../formats/json-values.ts";
 import { parseStatements, type ParsedStatement } from "../parser.ts";
 import type { ChangePlan, PullPlan } from "../plan.ts";
 import { bind } from "../plan/bind.ts";
@@ -48,8 +47,6 @@ export interface ScriptParts {
   readonly throttleRead: () => Promise<void>;
   /** The caller has gone. */
   readonly signal: AbortSignal;
-  /** In the rows of queries. */
-  readonly times?: TimeForm | undefined;
 }
 
 /** Parsing this much holds the thread for about 20 ms, or 100 ms if each character is a token. */
@@ -77,6 +74,7 @@ export class Script {
   readonly #parts: ScriptParts;
   readonly #request: SqlRequest;
   #settings: SqlSettings;
+  #doorSettings: Settings = {};
   #stored!: StoredCatalogue;
   #at = 0;
   #conflicts = 0;
@@ -118,8 +116,9 @@ export class Script {
     return !repeatableKinds.includes(kind) || connectorKinds.includes(kind);
   }
 
-  /** Call it once. Throws SqlError or Fault; what was done before stays done. */
-  async *run(): AsyncGenerator<SqlEvent> {
+  /** Call it once, with the settings that no caller can make. Throws SqlError or Fault; what was done before stays done. */
+  async *run(doorSettings: Settings = {}): AsyncGenerator<SqlEvent> {
+    this.#doorSettings = doorSettings;
     const { jobs, rights, step, signal } = this.#parts;
     if (this.statements.some(({ statement }) => !everydayKinds.includes(statement.kind)))
       await this.#parts.confirmCaller();
@@ -136,8 +135,15 @@ export class Script {
       }
       if (viewQuery !== null) {
         const { types } = this.#stored.catalogue;
-        const query = bind(viewQuery.query, { ...this.#inputs, types, charsMax: boundCharsMax });
-        yield* pullEvents(this.#parts, { ...viewQuery, query, text, stored: this.#stored });
+        const { settings, parameters } = this.#inputs;
+        const query = bind(viewQuery.query, { parameters, types, charsMax: boundCharsMax });
+        yield* pullEvents(this.#parts, {
+          ...viewQuery,
+          query,
+          text,
+          settings,
+          stored: this.#stored,
+        });
       } else {
         const done = await this.#here(statement);
         if (done === null) continue;
@@ -148,7 +154,8 @@ export class Script {
   }
 
   get #inputs() {
-    return { settings: this.#settings.properties, parameters: this.#request.params ?? [] };
+    const settings = { ...this.#settings.properties, ...this.#doorSettings };
+    return { settings, parameters: this.#request.params ?? [] };
   }
 
   /** Without its parameters. null: it is no pull query over views. */
@@ -227,7 +234,6 @@ export class Script {
       entries,
       sequence,
       cursor: this.#request.cursor,
-      times: this.#parts.times,
       ...this.#inputs,
     };
     // The Worker goes on only when its next answer is asked for.

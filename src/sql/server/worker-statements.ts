@@ -15,7 +15,6 @@ import {
   type Settings,
 } from "../catalogue.ts";
 import { fail, SqlError } from "../errors.ts";
-import type { TimeForm } from "../formats/json-values.ts";
 import type { ParsedStatement } from "../parser.ts";
 import {
   isPlanned,
@@ -40,7 +39,6 @@ export interface WorkerQuestion {
   readonly settings: Settings;
   readonly parameters: NonNullable<PlanContext["parameters"]>;
   readonly cursor: string | undefined;
-  readonly times?: TimeForm | undefined;
 }
 
 export type WorkerAnswer =
@@ -112,7 +110,6 @@ class Runner {
           text,
           environment,
           cursor: this.#question.cursor,
-          times: this.#question.times,
         });
         break;
       case "explain":
