@@ -363,3 +363,10 @@ test("one row's member KEY does not hide the keys of all", async () => {
   ]);
   expect(await rowsOf("SELECT n FROM shadowed WHERE key = 'a'")).toEqual([[1]]);
 });
+
+test("a pull query heeds the limit of COLLECT_LIST", async () => {
+  using lines = await pulls.lines(queryOf("SELECT COLLECT_LIST(1) FROM orders"), file.tables, {
+    settings: { "ksql.functions.collect_list.limit": "2" },
+  });
+  expect(lines.pieces).toEqual(["[[1,1]]"]);
+});

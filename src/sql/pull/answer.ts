@@ -59,6 +59,7 @@ export function answer(question: Question, { functions, scan, tick }: Means): An
     tables,
     named: new Map(),
     functions,
+    properties: settings,
     log: ({ message }) => void (errors.size < errorsMax && errors.add(message)),
     scan,
     tick: check,

@@ -4,8 +4,7 @@
 import type { SqlRow } from "../../journal/sqlite.ts";
 import type { ViewTable } from "../../views/table.ts";
 import { compileCondition, compileRow, typeOf, type Scope, type Slot } from "../compile.ts";
-import { fail, type SqlError } from "../errors.ts";
-import type { Functions } from "../functions/catalogue.ts";
+import { fail } from "../errors.ts";
 import { printExpression, printName } from "../printer.ts";
 import type {
   ColumnReference,
@@ -26,12 +25,10 @@ import type { Scan, Sort } from "./scan.ts";
 import { subquerySlot } from "./subquery.ts";
 
 /** What all SELECTs of one query share. */
-export interface Context {
+export interface Context extends Required<Pick<Scope, "functions" | "log" | "properties">> {
   readonly tables: readonly ViewTable[];
   /** What WITH has named. */
   readonly named: ReadonlyMap<string, Selection>;
-  readonly functions: Functions;
-  readonly log: (error: SqlError) => void;
   scan(scan: Scan): IteratorObject<SqlRow>;
   /** Called for each row that is read or joined. It throws to end the query. */
   tick(): void;
@@ -157,10 +154,11 @@ function inputOf(
 }
 
 function scopeOf(frame: Frame, context: Context, groups?: Groups): Scope {
-  const { functions, log } = context;
+  const { functions, log, properties } = context;
   const scope: Scope = {
     functions,
     log,
+    properties,
     slotOf(node) {
       if ("query" in node) return subquerySlot(node, { frame, scope, context });
       return groups?.slotOf(node) ?? (node.kind === "column" ? frame.slotOf(node) : undefined);
