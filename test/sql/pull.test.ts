@@ -69,6 +69,8 @@ describe("a pull query", () => {
   test.each([
     ["SELECT customer FROM orders WHERE id = 9007199254740993", [["bob"]]],
     ["SELECT customer FROM orders WHERE id = 9007199254740992", []],
+    ["SELECT 0 AS u, IFNULL(MAX(total), 0) FROM orders GROUP BY 1", [[0, "10.00"]]],
+    ["SELECT (SELECT MAX(id + o.id) FROM wide) AS u FROM orders o WHERE id = 2 GROUP BY 1", [[3]]],
     [
       "SELECT c.id FROM orders a JOIN wide b ON b.id = total - 8 JOIN orders c ON c.id = a.id",
       [[2]],
@@ -149,6 +151,7 @@ describe("a pull query", () => {
     ["SELECT 1 FROM orders a JOIN many b ON b.id = c.id JOIN many c ON true", "unknown_column"],
     ["SELECT customer, COUNT(*) FROM orders", "invalid_statement"],
     ["SELECT (SELECT id FROM many) FROM orders", "invalid_value"],
+    ["SELECT (SELECT MAX(total) FROM wide) AS u FROM orders", "unsupported"],
     ["SELECT id FROM orders ORDER BY tags", "type_mismatch"],
     ["SELECT COUNT(*) FROM orders WINDOW TUMBLING (SIZE 1 HOUR)", "unsupported"],
     ["SELECT text FROM many, wide", "limit_exceeded"],

@@ -46,6 +46,8 @@ export class Groups {
 
   /** Of an aggregate, or of what is grouped by. Throws SqlError (invalid_statement) for any other column of the SELECT. */
   slotOf(node: Expression): Slot | undefined {
+    // A literal stays one though it is grouped by: only literals take the type beside them.
+    if ("text" in node || "value" in node || node.kind === "null") return undefined;
     const spelling = this.#spelling(node);
     if (!this.#slots.has(spelling) && isAggregate(node, this.#scope))
       this.#slots.set(spelling, this.#add(node));
@@ -89,7 +91,21 @@ export class Groups {
   }
 
   #add({ distinct, ...call }: Call): Slot {
-    const aggregate = compileAggregate(call, this.#scope);
+    const named: Expression[] = [];
+    const slotOf = (node: Expression) => {
+      if (node.kind === "column" || "query" in node) named.push(node);
+      return this.#scope.slotOf(node);
+    };
+    const aggregate = compileAggregate(call, { ...this.#scope, slotOf });
+    // In standard SQL it would be an aggregate of that outer SELECT.
+    if (
+      named.length > 0 &&
+      named.every((node) => node.kind === "column" && !this.#frame.find(node))
+    )
+      fail(
+        "unsupported",
+        `${printExpression(call)} names only columns of an outer SELECT: compute it there`,
+      );
     const args = distinct && compileRow(call.args, this.#scope);
     const ofArgs = args && rowIdentity(args.types);
     const slot = this.#frame.newSlot();

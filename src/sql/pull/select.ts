@@ -160,8 +160,10 @@ function scopeOf(frame: Frame, context: Context, groups?: Groups): Scope {
     log,
     properties,
     slotOf(node) {
+      const grouped = groups?.slotOf(node);
+      if (grouped !== undefined) return grouped;
       if ("query" in node) return subquerySlot(node, { frame, scope, context });
-      return groups?.slotOf(node) ?? (node.kind === "column" ? frame.slotOf(node) : undefined);
+      return node.kind === "column" ? frame.slotOf(node) : undefined;
     },
   };
   return scope;
