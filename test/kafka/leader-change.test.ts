@@ -29,7 +29,7 @@ test("a producer that outlives the leader loses nothing and writes nothing twice
   await producer.disconnect();
   const records = await cluster.waitFor("orders", values.length);
   expect(records.map(({ value }) => value)).toEqual(values);
-}, 30_000);
+});
 
 test("any node tells a consumer its offsets, but one that is cut off sends it away", async () => {
   await using cluster = await startCluster();
@@ -48,7 +48,7 @@ test("any node tells a consumer its offsets, but one that is cut off sends it aw
   expect(await far.ask(fetch)).toMatchObject({ errorCode: 0, topics: [{ partitions }] });
   cluster.isolate(other);
   expect(await far.ask(fetch)).toMatchObject({ errorCode: 16 });
-}, 30_000);
+});
 
 interface Metadata {
   readonly brokers: readonly { nodeId: number }[];
@@ -76,7 +76,7 @@ test("Metadata names no leader that it has left out of the brokers", async () =>
     // -1 names nobody: both partitions go offline.
     for (const { leaderId } of topics[0].partitions) expect([...listed, -1]).toContain(leaderId);
   }
-}, 30_000);
+});
 
 test("a consumer with the epoch of a former topic reads on", async () => {
   await using broker = await startBroker();
@@ -99,7 +99,7 @@ test("a consumer with the epoch of a former topic reads on", async () => {
   const fetch = () => client.ask({ name: "Fetch", version: 11, body });
   const outOfRange = { responses: [{ partitions: [{ errorCode: 1 }] }] };
   expect(await fetch()).toMatchObject(outOfRange);
-}, 30_000);
+});
 
 async function askEnd(client: WireClient, leaderEpoch: number) {
   const body = { topics: [{ topic: "t", partitions: [{ partition: 0, leaderEpoch }] }] };
@@ -115,7 +115,7 @@ test("a leader that is cut off tells no end of its epoch: its successor may comm
   expect(await askEnd(client, 1)).toMatchObject({ errorCode: 0, endOffset: 1 });
   cluster.isolate(leader);
   expect(await askEnd(client, 1)).toMatchObject({ endOffset: -1 });
-}, 30_000);
+});
 
 test("an open transaction does not shorten an epoch", async () => {
   await using cluster = await startCluster({ nodes: 1 });
@@ -127,7 +127,7 @@ test("an open transaction does not shorten an epoch", async () => {
   await using client = await WireClient.connect(cluster.kafka);
   for (const epoch of [1, 99])
     expect(await askEnd(client, epoch)).toMatchObject({ errorCode: 0, endOffset: 1 });
-}, 30_000);
+});
 
 test("a Fetch names the leader only in versions that can tell its address", async () => {
   await using cluster = await startCluster();
@@ -141,7 +141,7 @@ test("a Fetch names the leader only in versions that can tell its address", asyn
   const ask = (version: number) => client.ask({ name: "Fetch", version, body });
   await until("the leader's name", async () => Bun.deepMatch(naming, await ask(16)));
   for (const version of [12, 15]) expect(await ask(version)).not.toMatchObject(naming);
-}, 30_000);
+});
 
 test("a connection hears of a topic that was made anew once without an epoch, then with it", async () => {
   await using cluster = await startCluster({ nodes: 1 });
@@ -158,7 +158,7 @@ test("a connection hears of a topic that was made anew once without an epoch, th
         expect(await client.ask(asked)).toMatchObject({ topics });
       }
   }
-}, 30_000);
+});
 
 test("a consumer of a former topic is not sent to the end of the new one: its Fetch is out of range", async () => {
   await using cluster = await startCluster({ nodes: 1 });
@@ -179,7 +179,7 @@ test("a consumer of a former topic is not sent to the end of the new one: its Fe
     const answer = await client.ask({ name: "Fetch", version: 11, body });
     expect(answer).toMatchObject({ responses: [{ partitions: [{ errorCode }] }] });
   }
-}, 30_000);
+});
 
 test("ListOffsets gives no offset a later epoch than its record has (redpanda 30101)", async () => {
   await using cluster = await startCluster({ nodes: 1 });
@@ -194,4 +194,4 @@ test("ListOffsets gives no offset a later epoch than its record has (redpanda 30
   expect(await client.ask({ name: "ListOffsets", version: 8, body })).toMatchObject({
     topics: [{ partitions: [first, first, first, { offset: 2, leaderEpoch: 2 }] }],
   });
-}, 30_000);
+});

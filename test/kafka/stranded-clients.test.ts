@@ -23,7 +23,7 @@ test("a removed node closes its Kafka port and connections", async () => {
   await client.untilClosed();
   const refusal = await once(connect(parseAddress(kafka)!), "connect").catch((fault) => fault);
   expect(refusal).toMatchObject({ code: "ECONNREFUSED" });
-}, 20_000);
+});
 
 test("a removed node says that, and gives no advice about the cluster", async () => {
   await using cluster = await startCluster();
@@ -40,7 +40,7 @@ test("a removed node says that, and gives no advice about the cluster", async ()
   });
   expect(broker.status().reason).toContain("was removed");
   expect(broker.warnings()).toEqual([]);
-}, 30_000);
+});
 
 test("a node that is cut off names the others once, and ends librdkafka's connection if it asks again", async () => {
   await using cluster = await startCluster();
@@ -68,7 +68,7 @@ test("a node that is cut off names the others once, and ends librdkafka's connec
     await named.ask(metadata);
     expect(await named.ask(metadata).then(() => "kept", String)).toContain(wanted);
   }
-}, 30_000);
+});
 
 test("a node that aiokafka takes for the leader tells it the leader's offsets", async () => {
   await using cluster = await startCluster();
@@ -90,4 +90,4 @@ test("a node that aiokafka takes for the leader tells it the leader's offsets", 
       topics: [{ partitions: [wanted] }],
     });
   }
-}, 20_000);
+});

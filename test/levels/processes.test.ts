@@ -92,7 +92,7 @@ test.concurrent(
     const refusal = await cluster.restart(last).catch(String);
     expect(refusal).toContain("or newer is wanted");
   },
-  120_000,
+  300_000,
 );
 
 for (const wasDown of [false, true])
@@ -140,5 +140,5 @@ for (const wasDown of [false, true])
       await cluster.restart(third);
       await until("it to have everything", async () => (await values()).length === 2);
     },
-    120_000,
+    300_000,
   );

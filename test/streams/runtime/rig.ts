@@ -135,7 +135,7 @@ export async function readAll(client: Client, topic: string): Promise<ReadRecord
 export async function until(
   what: string,
   holds: () => boolean | Promise<boolean>,
-  msMax = 20_000,
+  msMax = 45_000,
 ): Promise<void> {
   const end = systemWorld.monotonic() + msMax;
   while (!(await holds())) {

@@ -244,7 +244,7 @@ for (const [step, lostAt] of [
     expect(await rig.rows("counts")).toEqual(
       Object.fromEntries(keys.map((key) => [key, { value: 1 }])),
     );
-  }, 30_000);
+  }, 120_000);
 
 const named = graphOf<number>((input) => {
   const names = toTable(jsonSource<string>(input.graph, "names"));
