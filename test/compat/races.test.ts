@@ -97,6 +97,36 @@ test("records do not come again while their auto commit waits for a coordinator"
   await own.ask("DELETE ");
 }, 30_000);
 
+test("a seek does not wait for a stalled auto commit, which undoes no later seek", async () => {
+  await produce("undone", 1, 2);
+  const own = await instance("undone");
+  await own.ask("POST /assignments", { partitions: [{ topic: "undone", partition: 0 }] });
+  const real = broker.groups.ask.bind(broker.groups);
+  const [back, mended] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const asked = spyOn(broker.groups, "ask");
+  asked.mockImplementationOnce((...args) => back.promise.then(() => real(...args)));
+  await own.ask("POST /positions/end");
+  await own.ask("POST /positions/beginning");
+  asked.mockImplementationOnce((...args) => real(...args).finally(mended.resolve));
+  back.resolve();
+  await mended.promise;
+  expect((await own.ask("GET /offsets")).body["offsets"]).toMatchObject([{ offset: 0 }]);
+}, 30_000);
+
+test("a poll during a seek's auto commit does not overtake the seek", async () => {
+  await produce("overtaken", 1, 2);
+  const place = { topic: "overtaken", partition: 0 };
+  const own = await instance("overtaken");
+  await own.ask("POST /assignments", { partitions: [place] });
+  const real = broker.groups.ask.bind(broker.groups);
+  let polled: Promise<unknown> | undefined;
+  spyOn(broker.groups, "ask").mockImplementationOnce((...args) =>
+    (polled = own.values()).then(() => real(...args)),
+  );
+  await own.ask("POST /positions", { offsets: [{ ...place, offset: 1 }] });
+  expect(await polled).toEqual([2]);
+});
+
 async function subscribed(name: string) {
   await cluster.createTopic(name);
   const own = await instance(name);

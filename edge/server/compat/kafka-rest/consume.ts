@@ -10,7 +10,7 @@
 import { encodeUtf8 } from "../../../../src/bytes/unicode.ts";
 import { codes, Fault, faultOf, granted, refusalOf, type Refusal } from "../../../../src/errors.ts";
 import { limits } from "../../../../src/limits.ts";
-import { pause, within } from "../../../../src/world.ts";
+import { pause } from "../../../../src/world.ts";
 import type { HttpAnswer } from "../../../http/message.ts";
 import { GroupMember, type Held } from "../../group-member.ts";
 import { againMs, hasMoved } from "../../group-page.ts";
@@ -20,7 +20,7 @@ import { LongPoll } from "../../long-poll.ts";
 import { logStartBehind } from "../../positions.ts";
 import { respond } from "../../response-headers.ts";
 import { throttle } from "../../throttling.ts";
-import { handOutMsMax, moved, nowhere, type Consumer, type Standing } from "./consumer.ts";
+import { moved, nowhere, type Consumer, type Standing } from "./consumer.ts";
 import type { Instance, StoredInstance } from "./instances.ts";
 import type { Place } from "./json-body.ts";
 import { committedAt, existing, keyOf, offsetsAt } from "./places.ts";
@@ -130,9 +130,8 @@ class Polling {
 
   async #sent(instance: StoredInstance, standing: Standing): Promise<void> {
     const consumer = this.#consumer;
-    // First, for the next request may give a partition away. Not for so long that it takes the records for undelivered.
-    const { world } = consumer.http.services;
-    await within(world, handOutMsMax / 2, consumer.autoCommit(instance, standing));
+    // First, for the next request may give a partition away.
+    await consumer.autoCommit(instance, standing);
     await consumer.replace(instance, { token: consumer.tokenOf(standing), isHandingOut: false });
   }
 

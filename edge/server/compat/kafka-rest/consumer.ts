@@ -8,7 +8,7 @@ import { hash } from "node:crypto";
 import { catchUpWith } from "../../../../src/broker/late-metadata.ts";
 import { ownerOf } from "../../../../src/authorize.ts";
 import { Fault, granted, refusalOf, stoppingFault } from "../../../../src/errors.ts";
-import { pause } from "../../../../src/world.ts";
+import { pause, within } from "../../../../src/world.ts";
 import { GroupMember, type Held } from "../../group-member.ts";
 import { auditMove } from "../../group-offsets.ts";
 import { askGroup, byTopic, fenced, refusedPlace } from "../../group-requests.ts";
@@ -27,7 +27,7 @@ import {
 import { existing, keyOf, type KnownPlace } from "./places.ts";
 
 /** How long a request waits to hear that the answer before it has gone out, ms; then those records count as not delivered. */
-export const handOutMsMax = 3_000;
+const handOutMsMax = 3_000;
 
 export interface PlacedOffset extends KnownPlace {
   readonly offset: number;
@@ -108,7 +108,8 @@ export class Consumer {
   async change(decide: (instance: Instance) => Partial<Instance> | Promise<Partial<Instance>>) {
     for (;;) {
       const before = await this.get();
-      if ((await this.replace(before, await decide(before))) !== undefined) return;
+      const after = await this.replace(before, await decide(before));
+      if (after !== undefined) return after;
     }
   }
 
@@ -139,8 +140,21 @@ export class Consumer {
     await this.commit(standing, offsets);
   }
 
-  /** If it commits by itself. As with Kafka's consumer nobody hears of a failure: the next commit covers these positions too. */
-  async autoCommit({ settings }: Instance, standing: Standing): Promise<void> {
+  /** Waits not so long that the next request takes records for undelivered. */
+  async autoCommit(instance: Instance, standing: Standing): Promise<void> {
+    const over = this.#commitIfAuto(instance, standing).then(() => true);
+    if (await within(this.http.services.world, handOutMsMax / 2, over)) return;
+    // It may land behind the commit of a later position.
+    const mend = async () => {
+      const now = await this.get();
+      if (now.token !== this.tokenOf(standing))
+        await this.#commitIfAuto(now, await this.standingOf(now));
+    };
+    void over.then(mend).catch(refusalOf);
+  }
+
+  /** As with Kafka's consumer nobody hears of a failure: the next commit covers these positions too. */
+  async #commitIfAuto({ settings }: Instance, standing: Standing): Promise<void> {
     if (settings.autoCommit) await this.commitPositions(standing).catch(refusalOf);
   }
 
@@ -209,7 +223,7 @@ export class Consumer {
 
   async #close(instance: Instance): Promise<void> {
     const standing = await this.standingOf(instance);
-    await this.autoCommit(instance, standing);
+    await this.#commitIfAuto(instance, standing);
     await this.#leave(standing);
   }
 
