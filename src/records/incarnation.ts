@@ -12,7 +12,7 @@ export const incarnationOf = ({ topicId, restoredAt }: Identity): string =>
 const topicIdChars = 36;
 
 /** Its topic was deleted or restored since. */
-export function isGone(
+export function isPastIncarnation(
   topics: { withId(id: string): Identity | null },
   incarnation: string,
 ): boolean {

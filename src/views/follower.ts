@@ -8,7 +8,7 @@
 
 import type { Broker } from "../broker/broker.ts";
 import { Fault } from "../errors.ts";
-import { isGone } from "../records/incarnation.ts";
+import { isPastIncarnation } from "../records/incarnation.ts";
 import { hasLost, tags, trustMsOf } from "../streams/runtime/changelog-format.ts";
 import { Bell } from "../streams/runtime/waiting.ts";
 import { nextTurn, pause, type World } from "../world.ts";
@@ -83,7 +83,7 @@ export class Follower {
   }
 
   get isDeleted(): boolean {
-    return isGone(this.#parts.broker.topics, this.copy.incarnation);
+    return isPastIncarnation(this.#parts.broker.topics, this.copy.incarnation);
   }
 
   /** By the changelog's configs as they are now. */

@@ -12,7 +12,7 @@ import type { Broker } from "../broker/broker.ts";
 import type { Tail, TailEvent } from "./tail.ts";
 import { Fault, isDamaged, stoppingFault } from "../errors.ts";
 import { openSqlite, type Connection } from "../journal/sqlite.ts";
-import { incarnationOf, isGone } from "../records/incarnation.ts";
+import { incarnationOf, isPastIncarnation } from "../records/incarnation.ts";
 import { namesOf } from "../streams/runtime/changelog-format.ts";
 import { appIn } from "../streams/runtime/view-row.ts";
 import { pause, type Timer, type World } from "../world.ts";
@@ -231,7 +231,8 @@ export class Views {
     });
     despiteDisk(() => {
       for (const id of Copy.listed(this.#db)) {
-        if (!isGone(broker.topics, id) || this.#followers.get(id)?.isUnused === false) continue;
+        if (!isPastIncarnation(broker.topics, id) || this.#followers.get(id)?.isUnused === false)
+          continue;
         this.#followers.delete(id);
         new Copy(this.#db, id).drop();
       }
