@@ -110,7 +110,7 @@ export async function resetApp(call: Invocation): Promise<number> {
   const deleted = await (
     await import("../streams/runtime/reset.ts")
   )
-    .resetApp(sdk, name)
+    .resetApp(sdk, name, client.items("/v1/views"))
     .catch((thrown: unknown) => {
       throw new Failure(
         `Cannot reset ${name}: ${reasonOf(thrown)}${wasRunning ? "\nIt stays stopped until it is deployed again" : ""}`,

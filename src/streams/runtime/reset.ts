@@ -8,8 +8,12 @@ import { topicOfView } from "../../views/table.ts";
 import { namesOf } from "./changelog-format.ts";
 import { claimOf } from "./view-row.ts";
 
-/** Resolves with the topics that were deleted. Rejects with RivuletError. */
-export async function resetApp(client: Client, app: string): Promise<string[]> {
+/** `views`: the items of GET /v1/views. Resolves with the topics that were deleted. Rejects with RivuletError. */
+export async function resetApp(
+  client: Client,
+  app: string,
+  views: AsyncIterable<{ name: string; app: string | null }>,
+): Promise<string[]> {
   const names = namesOf(app);
   const changelog = await client.admin
     .describeTopic(names.changelog)
@@ -18,7 +22,9 @@ export async function resetApp(client: Client, app: string): Promise<string[]> {
   for (let shard = 0; shard < (changelog?.partitions ?? 0); shard++)
     await client.raiseFence(names.fence(shard));
   const topics: string[] = [];
-  for (const name of await viewTopicsOf(client, app)) {
+  for await (const view of views) {
+    const name = topicOfView(view.name);
+    if (view.app !== app || topics.includes(name)) continue;
     // Anybody's view may name the app. Its own are among those that it may read.
     const claim = await claimOf(client, name).catch(unless("topic_authorization_failed"));
     if (claim?.app === app) topics.push(name);
@@ -33,18 +39,4 @@ export async function resetApp(client: Client, app: string): Promise<string[]> {
   }
   for (const topic of topics) await client.admin.deleteTopic(topic);
   return topics;
-}
-
-async function viewTopicsOf(client: Client, app: string): Promise<string[]> {
-  const topics = new Set<string>();
-  for (let query = ""; ;) {
-    const page = await client.ask({ method: "GET", path: `/v1/views${query}`, repeatable: true });
-    const { items, next } = page as {
-      items: { name: string; app: unknown }[];
-      next: string | null;
-    };
-    for (const view of items) if (view.app === app) topics.add(topicOfView(view.name));
-    if (next === null) return [...topics];
-    query = `?after=${next}`;
-  }
 }

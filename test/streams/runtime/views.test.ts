@@ -7,6 +7,7 @@ import { connect } from "../../../edge/client/client.ts";
 import { Steps } from "../../../edge/server/steps.ts";
 import { Fault } from "../../../src/errors.ts";
 import { app, type App } from "../../../src/streams/index.ts";
+import { Client } from "../../../src/cli/client.ts";
 import { resetApp } from "../../../src/streams/runtime/reset.ts";
 import { viewRecord } from "../../../src/streams/runtime/view-row.ts";
 import { readViewRecord } from "../../../src/views/copy.ts";
@@ -45,6 +46,9 @@ const shows = (live: LiveView<Product>, prices: Record<string, number>): Promise
 async function get(url: string, path: string): Promise<unknown> {
   return await (await fetch(`${url}/v1/views${path}`)).json();
 }
+
+const viewsAt = ({ broker }: Rig) =>
+  new Client({ url: broker.url, token: undefined }).items<never>("/v1/views");
 
 test("a view is listed and read, by a condition and in an order, from before its first row on", async () => {
   await using rig = await Rig.start();
@@ -171,7 +175,7 @@ test("a tail goes on at another node with what it has missed, and after a reset 
   expect(live.events.at(-1)).toMatchObject({ kind: "changes", rows: { length: 2 } });
 
   await task.stop();
-  await resetApp(client, "bank");
+  await resetApp(client, "bank", viewsAt(rig));
   await dealtWith(rig.run({ graph: shop().graph, client, from: "latest" }), 0);
   await cluster.send("products", priced({ bag: 1 }));
   await shows(live, { bag: 1 });
@@ -276,7 +280,7 @@ test("an app needs no more rights than the manual names, and a ticket for a view
   await connect(node.url, { token: node.admin }).send("view.forged", claim);
   await node.allow("shop", "describe", "topic", "*");
   for (const name of ["bank-*", "view.products"]) await node.allow("shop", "delete", "topic", name);
-  expect(await resetApp(client, "bank")).toEqual(["view.products", "bank-changelog"]);
+  expect(await resetApp(client, "bank", viewsAt(rig))).toEqual(["view.products", "bank-changelog"]);
 }, 30_000);
 
 test("the list of views goes on behind a topic with capitals", async () => {
@@ -338,5 +342,5 @@ test("a view that cannot be read keeps no other from the list, nor from a reset"
       url.includes("view.away") ? Promise.reject(new TypeError("No leader")) : fetch(url, init),
   });
   expect(await get(rig.broker.url, "")).toMatchObject({ items: [{ app: null }, { app: "bank" }] });
-  expect(await resetApp(client, "bank")).toEqual(["view.bank"]);
+  expect(await resetApp(client, "bank", viewsAt(rig))).toEqual(["view.bank"]);
 });
