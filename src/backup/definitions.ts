@@ -27,14 +27,12 @@ type Webhook = Readonly<Record<"topic" | "scheme" | "principal", string> & { tol
 
 /** In an order in which they can be made. Cost: the logs of jobs and subscriptions are read. */
 export async function savedDefinitions(asked: Asked): Promise<SavedDefinition[]> {
-  const { world, broker, security } = asked;
-  const { slabs, topics } = broker.internals;
-  const parts = { world, slabs, topics, broker };
-  const jobs = await new FoldedLog(parts, jobsTopic, () => new JobTable()).current();
+  const { security } = asked;
+  const jobs = await new FoldedLog(asked, jobsTopic, () => new JobTable()).current();
   const specs = [...jobs.state.specs.values()].sort((a, b) => a.firstRevision - b.firstRevision);
   const ofKind = <Config>(kind: JobSpec["kind"]) =>
     specs.filter((spec) => spec.kind === kind) as JobSpec<Config>[];
-  const log = new FoldedLog(parts, subscriptionsTopic, () => new SubscriptionTable());
+  const log = new FoldedLog(asked, subscriptionsTopic, () => new SubscriptionTable());
   const subscriptions = [...(await log.current()).state.byName.values()];
   return [
     ...Array.from(security.rows(table<Webhook>("webhooks")), ofWebhook),

@@ -3,7 +3,6 @@
 //
 // Promise: current() has everything that was committed before the call. Every method throws a Fault where the broker refuses.
 
-import type { SlabPool } from "../bytes/slab.ts";
 import { decodeUtf8, encodeUtf8 } from "../bytes/unicode.ts";
 import { Fault, faultOf, granted } from "../errors.ts";
 import { confirmRight, givenUp, hasCallerLeft, releaseCaller } from "../leaving.ts";
@@ -13,19 +12,16 @@ import { isLossAt } from "../records/loss-batch.ts";
 import { openRecords } from "../records/record-iterator.ts";
 import { sharedRun } from "../shared-run.ts";
 import { nextTurn, type World } from "../world.ts";
-import type { Broker } from "./broker.ts";
 import { appendIfEndsAt } from "./conditional-append.ts";
 import { isSoleTable } from "./internal-shapes.ts";
+import type { LocalBroker } from "./local-broker.ts";
 import { emptied } from "./visible-batches.ts";
 import { verbs } from "./partition-verbs.ts";
-import type { Topics } from "./topics.ts";
 import { unknownTopic } from "./unknown-names.ts";
 
 export interface FoldParts {
   readonly world: World;
-  readonly slabs: SlabPool;
-  readonly topics: Topics;
-  readonly broker: Pick<Broker, "topics" | "records" | "cluster">;
+  readonly broker: LocalBroker;
 }
 
 /** A null value is a tombstone. */
@@ -110,11 +106,12 @@ export class FoldedLog<State extends Folding> {
     records: ReturnType<FoldedLog<State>["encode"]>,
   ): Promise<boolean> {
     const end = { topic: this.#topic, topicId: topicId ?? "", offset, internal: true } as const;
-    const confirming = confirmRight(this.#parts.broker.cluster);
+    const { broker, world } = this.#parts;
+    const confirming = confirmRight(broker.cluster);
     if (confirming !== null) granted(await confirming);
     // Asked once: however long the append is held, its expected offset keeps it from coming behind a later one.
-    if (hasCallerLeft(this.#parts.world.monotonic())) throw faultOf(givenUp);
-    const isWritten = await appendIfEndsAt(this.#parts, end, records);
+    if (hasCallerLeft(world.monotonic())) throw faultOf(givenUp);
+    const isWritten = await appendIfEndsAt({ broker, slabs: broker.internals.slabs }, end, records);
     if (isWritten) releaseCaller();
     return isWritten;
   }
@@ -166,9 +163,9 @@ export class FoldedLog<State extends Folding> {
   /** At least one offset from `offset` on, which is committed. Always the leader's bytes: an ordinary fetch begins in the
    *  replica here, which after a long absence has values whose tombstones the leader no longer has. */
   async #page(offset: number) {
-    const { topics, world } = this.#parts;
+    const { broker, world } = this.#parts;
     await nextTurn(world);
-    const topic = topics.byName(this.#topic);
+    const topic = broker.internals.topics.byName(this.#topic);
     const log = granted(topic?.log(0) ?? unknownTopic(this.#topic));
     const from = { offset, maxBytes: pageBytes, consistency: "leader" } as const;
     const page = await log.atLeader(verbs.fetch, from);

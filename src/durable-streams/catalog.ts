@@ -18,8 +18,7 @@ export class Catalog extends FoldedLog<CatalogTable> {
   #lastChange: Promise<unknown> = Promise.resolve();
 
   constructor(world: World, broker: LocalBroker) {
-    const { slabs, topics } = broker.internals;
-    super({ world, slabs, topics, broker }, durableStreamsTopic, () => new CatalogTable());
+    super({ world, broker }, durableStreamsTopic, () => new CatalogTable());
     this.#world = world;
     this.#broker = broker;
   }

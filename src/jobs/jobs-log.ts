@@ -43,8 +43,7 @@ export class JobsLog {
     this.#world = world;
     this.#broker = broker;
     this.#changed = changed;
-    const { slabs, topics } = broker.internals;
-    this.#log = new FoldedLog({ world, slabs, topics, broker }, jobsTopic, () => new JobTable());
+    this.#log = new FoldedLog({ world, broker }, jobsTopic, () => new JobTable());
   }
 
   /** With all that was committed before the call; borrowed until the next await. Rejects with a Fault. */

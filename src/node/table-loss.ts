@@ -68,7 +68,7 @@ async function giveUp(
   if (holesIn(stored).length === 0) return;
   // Once it leads, all that was read is committed.
   granted(await broker.records.currentBounds(name, [0], "linearizable"));
-  const writer = new FoldedLog({ ...broker.internals, world, broker }, name, () => table);
+  const writer = new FoldedLog({ world, broker }, name, () => table);
   for (const left = writer.encode(table.precautions(world)); left.length > 0;)
     if (
       !(await writer.append({ topicId, offset: stored.nextOffset }, left.splice(0, rowsPerBatch)))

@@ -43,9 +43,7 @@ export class SubscriptionLog {
     this.#world = world;
     this.#broker = broker;
     this.#read = read;
-    const { slabs, topics } = broker.internals;
-    const parts = { world, slabs, topics, broker };
-    this.#log = new FoldedLog(parts, subscriptionsTopic, () => new SubscriptionTable());
+    this.#log = new FoldedLog({ world, broker }, subscriptionsTopic, () => new SubscriptionTable());
   }
 
   /** With all that was committed before the call; borrowed until the next await. */

@@ -103,8 +103,7 @@ export class Catalog extends FoldedLog<CatalogTable> {
   #changing: Promise<unknown> = Promise.resolve();
 
   constructor(world: World, broker: LocalBroker) {
-    const { slabs, topics } = broker.internals;
-    super({ world, slabs, topics, broker }, s2Topic, () => new CatalogTable());
+    super({ world, broker }, s2Topic, () => new CatalogTable());
     this.#world = world;
     this.#broker = broker;
   }

@@ -28,11 +28,11 @@ async function tableIn(name: string, more = {}) {
   const settings = { "log.cleaner.backoff.ms": "1000", ...more };
   const cluster = await BrokerCluster.of(3, { settings });
   const [{ world }, broker] = [cluster, cluster.broker(1) as LocalBroker];
-  const { slabs, topics, admin } = broker.internals;
+  const { admin } = broker.internals;
   const configs = { "cleanup.policy": "compact" };
   if (name === "_schemas") granted(await cluster.until(admin.create({ name, configs })));
   else granted(await cluster.until(admin.internal(name)));
-  const open = () => new FoldedLog({ world, slabs, topics, broker }, name, () => new Seen());
+  const open = () => new FoldedLog({ world, broker }, name, () => new Seen());
   const log = open();
   const write = async (...records: TextRecord[]) => {
     for (const record of records) await log.append(await log.current(), log.encode([record]));

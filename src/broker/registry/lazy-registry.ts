@@ -1,22 +1,20 @@
 // The schema registry of a broker, loaded at its first use: a node without schemas pays nothing for it.
 
-import type { SlabPool } from "../../bytes/slab.ts";
 import { loadLate } from "../../late-load.ts";
 import type { FormatPort } from "../../registry/format-jobs.ts";
 import type { Calls } from "../../transport/calls.ts";
 import type { World } from "../../world.ts";
-import type { Broker } from "../broker.ts";
+import type { LocalBroker } from "../local-broker.ts";
 import type { Topics } from "../topics.ts";
 import type { Registry } from "./registry.ts";
 
 export interface RegistryParts {
   readonly world: World;
-  readonly slabs: SlabPool;
   readonly calls: Calls;
   readonly nodeId: number;
   readonly topics: Topics;
   readonly settings: { readonly registryBytesMax: number };
-  readonly broker: Pick<Broker, "topics" | "records" | "cluster">;
+  readonly broker: LocalBroker;
   /** Left out: a Worker. */
   readonly openFormats?: () => FormatPort;
 }

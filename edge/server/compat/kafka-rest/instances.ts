@@ -5,7 +5,7 @@
 // has expired is not found, and a later write takes it away. Left to others: what an instance does (consumer.ts).
 
 import { Buffer } from "node:buffer";
-import { FoldedLog, type FoldParts, type TextRecord } from "../../../../src/broker/folded-log.ts";
+import { FoldedLog, type TextRecord } from "../../../../src/broker/folded-log.ts";
 import type { LocalBroker } from "../../../../src/broker/local-broker.ts";
 import { instancesTopic } from "../../../../src/cluster/topic-names.ts";
 import { Fault, granted } from "../../../../src/errors.ts";
@@ -102,11 +102,9 @@ export class Instances {
   #sweptAt = -Infinity;
 
   constructor(world: World, broker: LocalBroker) {
-    const { slabs, topics } = broker.internals;
-    const parts: FoldParts = { world, slabs, topics, broker };
     this.#world = world;
     this.#broker = broker;
-    this.#log = new FoldedLog(parts, instancesTopic, () => new InstanceTable());
+    this.#log = new FoldedLog({ world, broker }, instancesTopic, () => new InstanceTable());
   }
 
   /** With all that was written before the call, at whichever node. */
