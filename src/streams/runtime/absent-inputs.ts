@@ -2,9 +2,9 @@
 //
 // Promise: `from` decides once for a topic. Asked again, "earliest" would repeat records and "latest" pass over some.
 
-import { unless } from "../../jobs/client-errors.ts";
 import type { Graph } from "../../dataflow/graph.ts";
 import type { EpochEnd, Positions } from "./changelog-format.ts";
+import { findTopic } from "./changelog.ts";
 import type { Task } from "./task.ts";
 
 /** Of the present and the former inputs. One that comes back as another topic of its name has none. Rejects with RivuletError. */
@@ -15,9 +15,7 @@ export async function positionsAfter(
   const former = new Map(Object.entries(end?.former ?? {}));
   for (const [name, { topicId }] of former) {
     if (!graph.sources.some(({ topic }) => topic === name)) continue;
-    const topic = await client.admin
-      .describeTopic(name, { signal })
-      .catch(unless("unknown_topic_or_partition"));
+    const topic = await findTopic(client, name, { signal });
     if (topic?.topicId !== topicId) former.delete(name);
   }
   return { ...Object.fromEntries(former), ...end?.inputs };

@@ -8,12 +8,13 @@
 import { Buffer } from "node:buffer";
 import type {
   AtomicRecord,
+  CallOptions,
   Client,
   Fence,
   ReadRecord,
   Topic,
 } from "../../../edge/client/client.ts";
-import { hasCode } from "../../jobs/client-errors.ts";
+import { unless } from "../../jobs/client-errors.ts";
 import { Fault } from "../../errors.ts";
 import { limits } from "../../limits.ts";
 import { PageSize } from "../../page-size.ts";
@@ -36,6 +37,8 @@ export interface ChangelogPage {
 }
 
 export interface Shard {
+  readonly client: Client;
+  readonly world: World;
   readonly app: string;
   readonly shard: number;
   readonly shards: number;
@@ -49,14 +52,16 @@ export class Changelog {
   /** See trustMsOf(). */
   readonly trustMs: number;
   readonly #client: Client;
+  readonly #world: World;
   readonly #fenceId: string;
   readonly #size = new PageSize(pageBytes);
   #fence: Fence | null = null;
   /** Where the next commit must begin. A recovery fences nobody, so an owner would else build on lost epochs. */
   #end = 0;
 
-  constructor(client: Client, { app, shard }: Shard, topic: Topic) {
+  constructor({ client, world, app, shard }: Shard, topic: Topic) {
     this.#client = client;
+    this.#world = world;
     this.#fenceId = namesOf(app).fence(shard);
     this.topic = topic.name;
     this.topicId = topic.topicId;
@@ -82,16 +87,12 @@ export class Changelog {
   }
 
   /** Pages from the offset to the end; the next is on its way while one is used. */
-  async *read(
-    world: World,
-    offset: number,
-    signal: AbortSignal,
-  ): AsyncGenerator<ChangelogPage, void> {
-    for (let coming = this.page(world, offset, signal); ;) {
+  async *read(offset: number, signal: AbortSignal): AsyncGenerator<ChangelogPage, void> {
+    for (let coming = this.page(offset, signal); ;) {
       const page = await coming;
       this.#end = page.nextOffset;
       if (page.isLast) return yield page;
-      coming = this.page(world, page.nextOffset, signal);
+      coming = this.page(page.nextOffset, signal);
       coming.catch(() => undefined);
       yield page;
     }
@@ -115,15 +116,16 @@ export class Changelog {
     const options = { fence, conditions: [{ topic, partition, expectedOffset }], signal };
     const receipts = await this.#client.atomically([...outputs, ...own], options);
     const markerOffset = receipts.at(-1)!.offset + 1;
+    // Should a marker be written twice, the next commit is refused, and reading finds the end.
     this.#end = markerOffset + 1;
     return markerOffset;
   }
 
-  async page(world: World, offset: number, signal: AbortSignal): Promise<ChangelogPage> {
+  async page(offset: number, signal: AbortSignal): Promise<ChangelogPage> {
     const cursor = new CursorWriter(this.topicId, "some").write([
       { partition: this.partition, offset },
     ]);
-    const askedAt = world.monotonic();
+    const askedAt = this.#world.monotonic();
     const { bytes } = this.#size;
     const page = await this.#client.read(this.topic, {
       from: { cursor },
@@ -134,7 +136,7 @@ export class Changelog {
     });
     const [{ nextOffset, highWatermark }] = page.partitions;
     const isLast = isAtEnd(page.partitions[0]);
-    if (!isLast) this.#size.fit({ bytes, ms: world.monotonic() - askedAt });
+    if (!isLast) this.#size.fit({ bytes, ms: this.#world.monotonic() - askedAt });
     return { records: page.records.map(recordOf), nextOffset, highWatermark, isLast };
   }
 }
@@ -148,18 +150,14 @@ export interface Commit {
 }
 
 /** Makes the topic where it is missing. Throws Fault `state_mismatch` when it has another number of shards. */
-export async function openChangelog(
-  client: Client,
-  of: Shard,
-  signal: AbortSignal,
-): Promise<Changelog> {
+export async function openChangelog(of: Shard, signal: AbortSignal): Promise<Changelog> {
   const name = namesOf(of.app).changelog;
   const configs = {
     "cleanup.policy": "compact",
     "delete.retention.ms": defaultDeleteRetentionMs,
     "max.message.bytes": limits.requestBodyBytesMax,
   };
-  const topic = await topicOrNew(client, name, { partitions: of.shards, configs, signal });
+  const topic = await topicOrNew(of.client, name, { partitions: of.shards, configs, signal });
   if (topic.partitions !== of.shards) {
     const detail = `Cannot run ${of.app} with ${of.shards} shards: its state has ${topic.partitions}. Reset it, or give it a new name`;
     throw new Fault("state_mismatch", detail);
@@ -168,7 +166,7 @@ export async function openChangelog(
     const detail = `Cannot keep the state of ${of.app} in ${name}: its cleanup.policy must be compact, and the app needs describe_configs to see that`;
     throw new Fault("state_mismatch", detail);
   }
-  return new Changelog(client, of, topic);
+  return new Changelog(of, topic);
 }
 
 /** One that is there is taken as it is. */
@@ -177,12 +175,12 @@ export async function topicOrNew(
   name: string,
   wanted: NonNullable<Parameters<Client["admin"]["ensureTopic"]>[1]>,
 ): Promise<Topic> {
-  try {
-    return await client.admin.describeTopic(name, wanted);
-  } catch (error) {
-    if (!hasCode(error, "unknown_topic_or_partition")) throw error;
-    return await client.admin.ensureTopic(name, wanted);
-  }
+  return (await findTopic(client, name, wanted)) ?? (await client.admin.ensureTopic(name, wanted));
+}
+
+/** null: there is none. */
+export function findTopic(client: Client, name: string, options?: CallOptions) {
+  return client.admin.describeTopic(name, options).catch(unless("unknown_topic_or_partition"));
 }
 
 function recordOf(record: ReadRecord): ChangelogPage["records"][number] {

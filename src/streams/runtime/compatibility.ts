@@ -1,6 +1,7 @@
 // Whether an app may go on from the state that an earlier version of it has left.
 
 import { Fault } from "../../errors.ts";
+import type { StateFile } from "./state-file.ts";
 import type { ViewDefinition } from "./view-row.ts";
 
 export interface Shape {
@@ -12,20 +13,18 @@ export interface Shape {
 }
 
 /** Throws Fault `state_mismatch`, which names what differs. */
-export function checkShape(
-  app: string,
-  { stored, wanted }: { stored: Shape; wanted: Shape },
-): void {
-  const [before, now] = [stored, wanted].map(({ fingerprint, routes = [] }) =>
+export function checkShape(app: string, { end, views }: StateFile, wanted: Shape): void {
+  if (end === null) return;
+  const [before, now] = [end, wanted].map(({ fingerprint, routes = [] }) =>
     fingerprint
       .split("\n")
       .filter(Boolean)
-      .concat(stored.routes === undefined ? [] : routes),
+      .concat(end.routes === undefined ? [] : routes),
   );
   const differences = [
     ...before.filter((line) => !now.includes(line)).map((line) => `was  ${line}`),
     ...now.filter((line) => !before.includes(line)).map((line) => `is   ${line}`),
-    ...wanted.views.flatMap((view) => viewDifference(view, stored.views)),
+    ...wanted.views.flatMap((view) => viewDifference(view, views)),
   ];
   if (differences.length === 0) return;
   const advice = `Run \`rivulet apps reset ${app}\` to compute it again from what its inputs still hold, or give the app a new name`;

@@ -66,11 +66,11 @@ export class Ownership {
 
   /** Resolves when the task's signal has aborted. */
   async run(): Promise<void> {
-    const { client, signal } = this.#task;
+    const { signal } = this.#task;
     const { file, search, over } = this.#parts;
     const reading = new AbortController();
     try {
-      this.#changelog = await openChangelog(client, this.#task, signal);
+      this.#changelog = await openChangelog(this.#task, signal);
       const repartitionTopics = await this.#makeTopics();
       await this.#restore();
       const progress = new Progress({ ...this.#task, repartitionTopics, signal: over });
@@ -109,8 +109,7 @@ export class Ownership {
     for (const commit of commitsAfter(parts)) await this.#send(commit);
     if (parts.length > 0) await file.catchUp(changelog, signal);
     file.write();
-    const { end, views } = file;
-    if (end !== null) checkShape(app, { stored: { ...end, views }, wanted: this.#shape });
+    checkShape(app, file, this.#shape);
   }
 
   /** Resolves with the names of the repartition topics. */

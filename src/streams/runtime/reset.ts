@@ -6,6 +6,7 @@ import type { Client } from "../../../edge/client/client.ts";
 import { unless } from "../../jobs/client-errors.ts";
 import { topicOfView } from "../../views/table.ts";
 import { namesOf } from "./changelog-format.ts";
+import { findTopic } from "./changelog.ts";
 import { claimOf } from "./view-row.ts";
 
 /** `views`: the items of GET /v1/views. Resolves with the topics that were deleted. Rejects with RivuletError. */
@@ -15,9 +16,7 @@ export async function resetApp(
   views: AsyncIterable<{ name: string; app: string | null }>,
 ): Promise<string[]> {
   const names = namesOf(app);
-  const changelog = await client.admin
-    .describeTopic(names.changelog)
-    .catch(unless("unknown_topic_or_partition"));
+  const changelog = await findTopic(client, names.changelog);
   // Ends a transaction that its last owner left open.
   for (let shard = 0; shard < (changelog?.partitions ?? 0); shard++)
     await client.raiseFence(names.fence(shard));

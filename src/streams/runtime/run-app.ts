@@ -78,15 +78,13 @@ class Roles {
   }
 
   async play(given: AbortSignal): Promise<void> {
-    const { client, world, warn } = this.#common;
+    const { world, warn } = this.#common;
     const signal = AbortSignal.any([given, this.#failed.signal]);
     try {
       for (let isOpen = false; !signal.aborted; await pause(world, heartbeatMs, signal)) {
         try {
           if (!isOpen)
-            await this.#soon(signal, (soon) =>
-              openChangelog(client, { ...this.#common, shard: 0 }, soon),
-            );
+            await this.#soon(signal, (soon) => openChangelog({ ...this.#common, shard: 0 }, soon));
           isOpen = true;
           this.#take(await this.#shards(signal));
           warn("group", null);

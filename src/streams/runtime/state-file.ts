@@ -186,11 +186,11 @@ export class StateFile {
       ...sighting(),
     };
     let count = 0;
-    const pages = changelog.read(this.#world, reach.offset, signal);
+    const pages = changelog.read(reach.offset, signal);
     for await (const { records, nextOffset, highWatermark, isLast } of pages) {
       const last = reach.lastOffset ?? reach.offset - 1;
       const endBefore = Math.max(reach.offset, reach.highWatermark ?? 0);
-      const next = async () => (await changelog.page(this.#world, last, signal)).records[0]?.offset;
+      const next = async () => (await changelog.page(last, signal)).records[0]?.offset;
       if (await hasLost({ last, endBefore, end: highWatermark }, next)) {
         this.discard();
         return await this.#readOn(changelog, signal);

@@ -81,13 +81,12 @@ export async function runTask(options: TaskOptions): Promise<void> {
 
 /** Keeps the state file close behind the changelog until the signal aborts, so that taking over is quick. */
 export async function standBy(task: Task): Promise<void> {
-  const { client, world, signal } = task;
+  const { world, signal } = task;
   await persist(task, async (file) => {
-    const changelog = await openChangelog(client, task, signal);
+    const changelog = await openChangelog(task, signal);
     while (!signal.aborted) {
       await file.catchUp(changelog, signal);
-      const { end, views } = file;
-      if (end !== null) checkShape(task.app, { stored: { ...end, views }, wanted: shapeOf(task) });
+      checkShape(task.app, file, shapeOf(task));
       await pause(world, standbyMs, signal);
     }
   });
