@@ -47,8 +47,8 @@ async function get(url: string, path: string): Promise<unknown> {
   return await (await fetch(`${url}/v1/views${path}`)).json();
 }
 
-const viewsAt = ({ broker }: Rig) =>
-  new Client({ url: broker.url, token: undefined }).items<never>("/v1/views");
+const viewsAt = ({ url }: { url: string }, token?: string) =>
+  new Client({ url, token }).items<never>("/v1/views");
 
 test("a view is listed and read, by a condition and in an order, from before its first row on", async () => {
   await using rig = await Rig.start();
@@ -175,7 +175,7 @@ test("a tail goes on at another node with what it has missed, and after a reset 
   expect(live.events.at(-1)).toMatchObject({ kind: "changes", rows: { length: 2 } });
 
   await task.stop();
-  await resetApp(client, "bank", viewsAt(rig));
+  await resetApp(client, "bank", viewsAt(rig.broker));
   await dealtWith(rig.run({ graph: shop().graph, client, from: "latest" }), 0);
   await cluster.send("products", priced({ bag: 1 }));
   await shows(live, { bag: 1 });
@@ -260,7 +260,8 @@ test("an app needs no more rights than the manual names, and a ticket for a view
   await node.allow("shop", "read", "group", "bank*");
   await node.allow("shop", "write", "transactional_id", "bank-*");
   await connect(node.url, { token: node.admin }).send("products", priced({ mug: 5 }));
-  const client = connect(node.url, { token: await node.keyOf("shop") });
+  const token = await node.keyOf("shop");
+  const client = connect(node.url, { token });
   const task = rig.run({ graph: shop().graph, client });
   await dealtWith(task, 1);
 
@@ -280,7 +281,10 @@ test("an app needs no more rights than the manual names, and a ticket for a view
   await connect(node.url, { token: node.admin }).send("view.forged", claim);
   await node.allow("shop", "describe", "topic", "*");
   for (const name of ["bank-*", "view.products"]) await node.allow("shop", "delete", "topic", name);
-  expect(await resetApp(client, "bank", viewsAt(rig))).toEqual(["view.products", "bank-changelog"]);
+  expect(await resetApp(client, "bank", viewsAt(node, token))).toEqual([
+    "view.products",
+    "bank-changelog",
+  ]);
 }, 30_000);
 
 test("the list of views goes on behind a topic with capitals", async () => {
@@ -342,5 +346,5 @@ test("a view that cannot be read keeps no other from the list, nor from a reset"
       url.includes("view.away") ? Promise.reject(new TypeError("No leader")) : fetch(url, init),
   });
   expect(await get(rig.broker.url, "")).toMatchObject({ items: [{ app: null }, { app: "bank" }] });
-  expect(await resetApp(client, "bank", viewsAt(rig))).toEqual(["view.bank"]);
+  expect(await resetApp(client, "bank", viewsAt(rig.broker))).toEqual(["view.bank"]);
 });
