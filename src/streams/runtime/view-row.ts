@@ -5,7 +5,7 @@
 // Promise: a row carries its own JSON text, so every node answers with the very text that the app made.
 
 import { Buffer } from "node:buffer";
-import { hasCode } from "../../jobs/client-errors.ts";
+import { unless } from "../../jobs/client-errors.ts";
 import { pack } from "msgpackr";
 import type { Client } from "../../../edge/client/client.ts";
 import { toArray } from "../../dataflow/key-bytes.ts";
@@ -14,7 +14,7 @@ import type { ViewChange } from "../../dataflow/topology.ts";
 import { Fault } from "../../errors.ts";
 import { topicOfView, type ViewColumn } from "../../views/table.ts";
 import { namesOf, tags, textOf, type ChangelogRecord } from "./changelog-format.ts";
-import { topicOrNew } from "./changelog.ts";
+import { findTopic, topicOrNew } from "./changelog.ts";
 
 export interface ViewDefinition {
   readonly name: string;
@@ -105,7 +105,13 @@ export async function claimView(
   });
   const { app: owner, nextOffset: expectedOffset } = await claimOf(client, topic, signal);
   if (owner === app) return;
-  if (owner !== null && (await exists(client, namesOf(owner).changelog, signal)))
+  const isFree =
+    owner === null ||
+    (await findTopic(client, namesOf(owner).changelog, { signal }).then(
+      (found) => found === null,
+      unless("topic_authorization_failed"),
+    ));
+  if (!isFree)
     throw new Fault(
       "view_name_taken",
       `Cannot make the view ${view}: the app ${owner} has one of that name`,
@@ -133,12 +139,3 @@ export async function claimOf(
 /** null: the record is no claim. */
 export const appIn = (value: Uint8Array | null): string | null =>
   value && (/^\{"app":"([\w.-]+)"\}$/.exec(textOf(value))?.[1] ?? null);
-
-async function exists(client: Client, topic: string, signal: AbortSignal): Promise<boolean> {
-  try {
-    await client.admin.describeTopic(topic, { signal });
-    return true;
-  } catch (error) {
-    return !hasCode(error, "unknown_topic_or_partition");
-  }
-}

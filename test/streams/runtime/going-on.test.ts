@@ -209,3 +209,20 @@ test("a changelog that keeps no tombstones does not hang the node", async () => 
   // Else the copy expires while it waits for records.
   expect(reads.mock.calls[0][2].waitMs).toBeLessThan(follower.trustMs);
 });
+
+test("a view's name is not taken because its former app could not be asked for", async () => {
+  await using rig = await Rig.start();
+  await rig.broker.send("view.rows", { key: "app", value: { app: "former" } });
+  const made = app("bank");
+  made.table("in").view("rows");
+  let asked = 0;
+  const task = rig.run({
+    graph: made.graph,
+    network: (_, send, { pathname }) =>
+      pathname.endsWith("former-changelog") && asked++ === 0
+        ? Promise.reject(new TypeError("Cut off"))
+        : send(),
+  });
+  await dealtWith(task, 0);
+  expect(asked).toBe(2);
+});
