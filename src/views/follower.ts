@@ -7,9 +7,9 @@
 // for ten minutes; the copy stays.
 
 import type { Broker } from "../broker/broker.ts";
-import { Fault } from "../errors.ts";
+import { Fault, isDamaged } from "../errors.ts";
 import { isPastIncarnation } from "../records/incarnation.ts";
-import { hasLost, tags, trustMsOf } from "../streams/runtime/changelog-format.ts";
+import { damageText, hasLost, tags, trustMsOf } from "../streams/runtime/changelog-format.ts";
 import { Bell } from "../streams/runtime/waiting.ts";
 import { nextTurn, pause, type World } from "../world.ts";
 import type { Copy, LoggedRecord } from "./copy.ts";
@@ -111,16 +111,10 @@ export class Follower {
   #unavailable(ends: readonly number[]): Fault {
     const { offsets } = this.copy;
     const behind = ends.reduce((sum, end, at) => sum + Math.max(0, end - (offsets[at] ?? 0)), 0);
-    const why =
-      this.#trouble instanceof Fault
-        ? this.#trouble.message
-        : this.#trouble === null
-          ? ""
-          : "A record of it is damaged";
     const state = behind > 0 ? `is ${behind} records behind` : "waits for the end of an epoch in";
     return new Fault(
       "view_unavailable",
-      `This node's copy ${state} the app's changelog. ${why}`.trim(),
+      `This node's copy ${state} the app's changelog. ${troubleText(this.#parts.topic, this.#trouble)}`.trim(),
       { cause: this.#trouble },
     );
   }
@@ -220,6 +214,14 @@ export class Follower {
     closing.throwIfAborted();
     return change();
   }
+}
+
+function troubleText(topic: string, trouble: unknown): string {
+  if (!(trouble instanceof Fault)) return trouble === null ? "" : "A record of it is damaged";
+  const { offset } = trouble.members;
+  return isDamaged(trouble) && typeof offset === "number"
+    ? damageText(topic, offset)
+    : trouble.message;
 }
 
 /** As compaction would leave them. Each change of the definitions makes all tables anew, and reads the log from its start. */

@@ -80,6 +80,13 @@ export async function hasLost(
   }
 }
 
+export const resetAdvice =
+  "An app needs `rivulet apps reset APP`; a SQL query must be dropped and made again";
+
+/** In place of the log's advice to go on behind the damage, which would leave a hole in the state. */
+export const damageText = (topic: string, offset: number): string =>
+  `Cannot read offset ${offset} of ${topic}: it is damaged. Where another replica has it, try again in a few seconds. Else the state must be computed anew. ${resetAdvice}`;
+
 export function tagged(tag: number, rest: Uint8Array): Uint8Array {
   const key = Buffer.allocUnsafe(1 + rest.length);
   key[0] = tag;

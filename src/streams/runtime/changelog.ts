@@ -6,27 +6,33 @@
 // behind what was read or committed here; after one that rejects, acquire() and read: the log tells which.
 
 import { Buffer } from "node:buffer";
-import type {
-  AtomicRecord,
-  CallOptions,
-  Client,
-  Fence,
-  ReadRecord,
-  Topic,
+import {
+  RivuletError,
+  type AtomicRecord,
+  type CallOptions,
+  type Client,
+  type Fence,
+  type ReadRecord,
+  type Topic,
 } from "../../../edge/client/client.ts";
-import { unless } from "../../jobs/client-errors.ts";
+import { hasCode, unless } from "../../jobs/client-errors.ts";
 import { Fault } from "../../errors.ts";
 import { limits } from "../../limits.ts";
 import { PageSize } from "../../page-size.ts";
+import { isJump } from "../../quantities.ts";
 import { CursorWriter } from "../../records/cursor.ts";
 import type { World } from "../../world.ts";
 import {
+  damageText,
   defaultDeleteRetentionMs,
   namesOf,
   trustMsOf,
   type ChangelogRecord,
 } from "./changelog-format.ts";
 import { isAtEnd, pageBytes } from "./input-topic.ts";
+import { withDeadline } from "./waiting.ts";
+
+const idleLookMs = 30_000;
 
 export interface ChangelogPage {
   readonly records: readonly (ChangelogRecord & { readonly offset: number })[];
@@ -58,6 +64,8 @@ export class Changelog {
   #fence: Fence | null = null;
   /** Where the next commit must begin. A recovery fences nobody, so an owner would else build on lost epochs. */
   #end = 0;
+  /** Of the last page; monotonic ms. */
+  #askedAt = 0;
 
   constructor({ client, world, app, shard }: Shard, topic: Topic) {
     this.#client = client;
@@ -89,7 +97,12 @@ export class Changelog {
   /** Pages from the offset to the end; the next is on its way while one is used. */
   async *read(offset: number, signal: AbortSignal): AsyncGenerator<ChangelogPage, void> {
     for (let coming = this.page(offset, signal); ;) {
-      const page = await coming;
+      const page = await coming.catch((error: unknown) => {
+        const at = (error as RivuletError).problem?.["offset"];
+        if (!hasCode(error, "storage_damaged") || typeof at !== "number") throw error;
+        const detail = damageText(`${this.topic}-${this.partition}`, at);
+        throw new RivuletError(`storage_damaged: ${detail}`, error as RivuletError);
+      });
       this.#end = page.nextOffset;
       if (page.isLast) return yield page;
       coming = this.page(page.nextOffset, signal);
@@ -121,11 +134,19 @@ export class Changelog {
     return markerOffset;
   }
 
+  /** Whether a recovery has moved the end. False also while no look is due, or none succeeds. */
+  async hasJumped(signal: AbortSignal): Promise<boolean> {
+    if (this.#world.monotonic() - this.#askedAt < idleLookMs) return false;
+    const look = (soon: AbortSignal) => this.page(this.#end, soon);
+    const page = await withDeadline(this.#world, { ms: 3_000, signal }, look).catch(() => null);
+    return page !== null && isJump(page.nextOffset - this.#end);
+  }
+
   async page(offset: number, signal: AbortSignal): Promise<ChangelogPage> {
     const cursor = new CursorWriter(this.topicId, "some").write([
       { partition: this.partition, offset },
     ]);
-    const askedAt = this.#world.monotonic();
+    const askedAt = (this.#askedAt = this.#world.monotonic());
     const { bytes } = this.#size;
     const page = await this.#client.read(this.topic, {
       from: { cursor },

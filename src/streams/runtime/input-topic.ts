@@ -14,10 +14,11 @@ import {
 } from "../../../edge/client/client.ts";
 import { hasCode } from "../../jobs/client-errors.ts";
 import type { InputRecord } from "../../dataflow/ports.ts";
-import { Fault } from "../../errors.ts";
+import { Fault, messageOf } from "../../errors.ts";
 import { PageSize } from "../../page-size.ts";
 import { CursorWriter } from "../../records/cursor.ts";
 import { pause, type World } from "../../world.ts";
+import { resetAdvice } from "./changelog-format.ts";
 import { withDeadline } from "./waiting.ts";
 
 export interface TimedRecord extends InputRecord {
@@ -126,7 +127,6 @@ const waitMs = 20_000;
  *  be too large for the line. */
 const patienceMs = { first: 5_000, max: 30_000 };
 const againMs = 500;
-const advice = "An app needs `rivulet apps reset APP`; a SQL query must be dropped and made again";
 
 export class InputTopic {
   readonly name: string;
@@ -263,7 +263,7 @@ export class InputTopic {
         this.#throwIfLasting(error);
         if (hasCode(error, "unknown_topic_or_partition")) await this.#describe();
         if (!signal.aborted)
-          this.#around.warn(name, `Cannot read ${name}: ${(error as Error).message}`);
+          this.#around.warn(name, `Cannot read ${name}: ${troubleOf(one, error)}`);
         await pause(world, againMs, signal);
       }
     }
@@ -346,7 +346,7 @@ export class InputTopic {
     const [start, end] = [Number(problem?.["logStartOffset"]), Number(problem?.["logEndOffset"])];
     const name = `${this.name}-${one.partition}`;
     if (one.readOffset > end) {
-      const detail = `Cannot read ${name} at offset ${one.readOffset}: it ends at ${end}, so records were lost. ${advice}`;
+      const detail = `Cannot read ${name} at offset ${one.readOffset}: it ends at ${end}, so records were lost. ${resetAdvice}`;
       throw new Fault("input_changed", detail);
     }
     if (one.readOffset >= 0 && one.readOffset < start)
@@ -358,9 +358,16 @@ export class InputTopic {
   }
 
   #gone(): Fault {
-    const detail = `Cannot go on in ${this.name}: the topic that was read so far has been deleted. ${advice}`;
+    const detail = `Cannot go on in ${this.name}: the topic that was read so far has been deleted. ${resetAdvice}`;
     return new Fault("input_changed", detail);
   }
+}
+
+/** Nobody can move a task's position, so the log's advice to go on behind damage needs a way. */
+function troubleOf({ topic, partition, readOffset }: InputPartition, error: unknown): string {
+  const next = Number((error as RivuletError).problem?.["nextOffset"]);
+  if (!(hasCode(error, "storage_damaged") && next > readOffset)) return messageOf(error);
+  return `${messageOf(error)}. An app or a query does so once all records before that are deleted, for every reader: DELETE /v1/topics/${topic.name}/partitions/${partition}/records?before=${next}`;
 }
 
 function timedOf(topic: string, record: ReadRecord): TimedRecord {

@@ -179,7 +179,9 @@ export class Ownership {
     } catch (error) {
       throw isOurs(error) ? error : refused(error);
     }
-    if (gathered.count + commit.rows.length + commit.outputs.length === 0) return;
+    const isEmpty = gathered.count + commit.rows.length + commit.outputs.length === 0;
+    // Behind a jump the commit is refused, and so lost epochs are run again though no input comes.
+    if (isEmpty && !(await this.#changelog.hasJumped(this.#task.signal))) return;
     await this.#commit(commit, []).catch((error: unknown) => {
       throw isRefusal(error) ? refused(error) : error;
     });

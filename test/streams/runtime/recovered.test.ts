@@ -7,10 +7,11 @@ import { journalFolder } from "../../../src/node/data-folder.ts";
 import { writeOrder } from "../../../src/node/recovering.ts";
 import { app } from "../../../src/streams/index.ts";
 import { startBroker } from "../../../src/testing/index.ts";
+import { systemWorld } from "../../../src/world.ts";
 import { newFolder } from "../../backup/site.ts";
 import { dealtWith, Rig, until } from "./rig.ts";
 
-const cases = ["stopped", "idle", "held", "writing"];
+const cases = ["stopped", "idle", "held", "writing", "caught-up"];
 
 test.each(cases)("a view and its %s app forget lost epochs", async (how) => {
   const made = app("bank");
@@ -25,17 +26,25 @@ test.each(cases)("a view and its %s app forget lost epochs", async (how) => {
     ((await (await broker.fetch("/v1/views/counts")).json()) as { rows: object[] }).rows;
   await broker.send("in", { key: "kept", value: 1 });
   const mayGoOn = mock(() => Promise.resolve(true));
-  const task = rig.run({ graph: made.graph, mayGoOn });
+  let passedMs = 0;
+  const world = { ...systemWorld, monotonic: () => systemWorld.monotonic() + passedMs };
+  const task = rig.run({ graph: made.graph, mayGoOn, world });
   await dealtWith(task, 1);
+  const copied = Promise.withResolvers<boolean>();
+  mayGoOn.mockReturnValue(copied.promise);
+  const send = () => broker.send("in", { key: "lost", value: 1 });
+  // Its input keeps the record whose epoch is lost, and gets no other.
+  if (how === "caught-up") await send();
   cpSync(journalFolder(dir), behind, { recursive: true });
-  await broker.send("in", { key: "lost", value: 1 });
+  if (how !== "caught-up") await send();
+  copied.resolve(true);
   await dealtWith(task, 2);
   expect(await rows()).toHaveLength(2);
   if (how === "stopped") await task.stop();
   const hold = Promise.withResolvers<boolean>();
   if (how === "held") {
     mayGoOn.mockClear().mockReturnValue(hold.promise);
-    await broker.send("in", { key: "lost", value: 1 });
+    await send();
     await until("its commit waits", () => mayGoOn.mock.calls.length > 0);
   }
 
@@ -52,7 +61,8 @@ test.each(cases)("a view and its %s app forget lost epochs", async (how) => {
   const recovered = await rows();
   hold.resolve(true);
   if (how === "stopped") rig.run({ graph: made.graph });
-  await broker.send("in", { key: "lost", value: 1 });
+  if (how === "caught-up") passedMs = 30_000;
+  else await send();
   await until("the new row", async () => "lost" in (await rig.rows("counts")));
   const [kept, lost] = ["kept", "lost"].map((key) => ({ key, value: 1 }));
   expect([recovered, await rows()]).toEqual([[kept], [kept, lost]]);
@@ -95,3 +105,37 @@ test.each(["first", "last"])(
     expect(await view()).toMatchObject({ rows: [{ value: 2 }, { value: 1 }] });
   },
 );
+
+test("damage is told with what the user of an app can do", async () => {
+  using folder = newFolder();
+  const storage = { dir: folder.path };
+  await using rig = await Rig.start({ storage });
+  const { broker } = rig;
+  const bank = app("bank");
+  bank
+    .stream("in")
+    .groupBy(() => "bad row")
+    .count()
+    .view("counts");
+  const { graph } = bank;
+  await broker.send("in", { value: 1 });
+  const first = rig.run({ graph });
+  await dealtWith(first, 1);
+  await first.stop();
+  for (const value of ['"bad input"', "2"]) await broker.send("in", { value });
+  await broker.stop();
+  const wal = join(journalFolder(folder.path), "wal-0000000001");
+  const bytes = readFileSync(wal);
+  for (const text of ["bad row", "bad input"]) bytes[bytes.indexOf(text)] = 0;
+  writeFileSync(wal, bytes);
+  await using _ = await startBroker({ storage, port: broker.port });
+
+  const failure = await rig.run({ graph, folder: "empty" }).done.catch((error: unknown) => error);
+  expect(String(failure)).toMatch(/offset 2 of bank-changelog.*rivulet apps reset/);
+  expect(failure).toMatchObject({ code: "storage_damaged" });
+  const task = rig.run({ graph });
+  await until("the warning", () => task.lines.join().includes("damaged"));
+  const [, path] = /DELETE (\S+)/.exec(task.lines.join(" "))!;
+  expect((await broker.fetch(path, { method: "DELETE" })).ok).toBe(true);
+  await dealtWith(task, 1);
+});
