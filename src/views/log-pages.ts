@@ -2,7 +2,7 @@
 
 import { catchUpWith } from "../broker/late-metadata.ts";
 import type { Broker, TopicView } from "../broker/broker.ts";
-import { granted } from "../errors.ts";
+import { Fault, granted } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { nextOffsetAt } from "../records/batch-layout.ts";
 import { isControlAt } from "../records/control-batch.ts";
@@ -54,6 +54,8 @@ export async function readPages(
   try {
     const parts = response.partitions.toSorted((a, b) => a.partition - b.partition);
     return parts.map((part) => {
+      if (!part.ok && part.code === "storage_damaged")
+        throw new Fault(part.code, part.detail, { members: { offset: part.members?.["offset"] } });
       const { partition, batches, lastStableOffset } = granted(part);
       return { partition, ...recordsIn(batches, offsets[partition]), endOffset: lastStableOffset };
     });
