@@ -10,8 +10,8 @@ import { batchBytes } from "../../src/records/batch-builder.ts";
 import {
   noteUse,
   recordParts,
-  schemaHeaders,
   unframe,
+  withoutIds,
   type RecordPart,
   type SchemaUse,
 } from "../../src/records/schema-id.ts";
@@ -165,9 +165,8 @@ function survey({ schemas }: TopicView, records: readonly RecordInput[]) {
       if (id !== undefined) noteUse(uses, { index, part, id });
       if (id !== undefined || (isJson && schemas?.subjects[part])) {
         plain.push({ index, part, id });
-        // A record that was read decoded still has it, and readers would believe it.
-        if (record.headers.length > 0)
-          record.headers = record.headers.filter(([name]) => name !== schemaHeaders[part]);
+        // A record that was read decoded still has its header.
+        if (record.headers.length > 0) record.headers = withoutIds([part], record.headers);
       } else if (schemas?.validated.includes(part))
         noteUse(uses, { index, part, id: framed?.id ?? null });
     }

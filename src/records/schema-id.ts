@@ -17,7 +17,7 @@ export type RecordPart = (typeof recordParts)[number];
 export type SchemaId = number | string;
 
 export const schemaPrefixBytes = 5;
-export const schemaHeaders = { key: "__key_schema_id", value: "__value_schema_id" };
+const schemaHeaders = { key: "__key_schema_id", value: "__value_schema_id" };
 
 export interface Framed {
   readonly id: SchemaId;
@@ -32,13 +32,42 @@ export function unframe(
   headers: readonly RecordHeader[],
 ): Framed | null {
   const header = headers.findLast(([name]) => name === schemaHeaders[part])?.[1];
-  const framed = split(header ?? bytes);
+  const framed = splitId(header ?? bytes);
   return header && framed
     ? { id: framed.id, payload: Buffer.concat([framed.payload, bytes]) }
     : framed;
 }
 
-function split(bytes: Uint8Array): Framed | null {
+/** As clients have a key, a value or a header's value: a string stands for its UTF-8. */
+type Payload = string | Uint8Array | null;
+type Header = readonly [name: string, value: Payload];
+
+/** The payload as it would be had its writer not put the id into a header. */
+export function withIdInFront(
+  part: RecordPart,
+  payload: Payload,
+  headers: readonly Header[],
+): Payload {
+  const header = headers.findLast(([name]) => name === schemaHeaders[part])?.[1];
+  if (payload === null || !header) return payload;
+  const front = Buffer.from(header);
+  return splitId(front) ? Buffer.concat([front, Buffer.from(payload)]) : payload;
+}
+
+/** For parts that are encoded anew: readers believe a header before an id in front. */
+export function withoutIds<H extends Header>(
+  parts: readonly RecordPart[],
+  headers: readonly H[],
+): H[] {
+  return headers.filter(([name]) => !parts.some((part) => name === schemaHeaders[part]));
+}
+
+/** In the registry's REST API. */
+export const schemaPath = (id: SchemaId): string =>
+  `/schemas/${typeof id === "number" ? "ids" : "guids"}/${id}`;
+
+/** null: there is no id in front. */
+export function splitId(bytes: Uint8Array): Framed | null {
   if (bytes[0] === 0 && bytes.length >= schemaPrefixBytes) {
     const id = int32At(bytes, 1);
     return id > 0 ? { id, payload: bytes.subarray(schemaPrefixBytes) } : null;

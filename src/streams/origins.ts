@@ -3,12 +3,13 @@
 // Promise: an object that is written as it was read keeps its branches and digits. A copy has no origin, so neither has state.
 
 import { Buffer } from "node:buffer";
+import type { SchemaId } from "../records/schema-id.ts";
 import type { Codec } from "../registry/codec.ts";
 import { jsonText, parseJson } from "./serde.ts";
 
 /** A schema of the registry. */
 export interface Registered {
-  readonly id: number;
+  readonly id: SchemaId;
   readonly codec: Codec;
 }
 

@@ -15,7 +15,7 @@ export type Encoded = NonNullable<Payload>;
 export interface Serde<T> {
   encode(value: T): Encoded;
   decode(payload: Encoded): T;
-  /** For a serde that needs the schema registry. */
+  /** For a serde that needs the schema registry. It gets an id in front of the payload, also one that came in a header. */
   readonly schemas?: {
     /** Before these payloads are decoded. */
     prepareToRead(payloads: readonly Encoded[], registry: Registry): Promise<void>;

@@ -4,12 +4,12 @@
 // written by the subject's version as it is when the app starts. The codecs are loaded when the first schema is.
 
 import type { Registry } from "../dataflow/ports.ts";
-import { schemaPrefixBytes, unframe } from "../records/schema-id.ts";
+import { schemaPath, schemaPrefixBytes, splitId, type SchemaId } from "../records/schema-id.ts";
 import type { Codec } from "../registry/codec.ts";
 import type { SchemaSource, SchemaType } from "../registry/format.ts";
 import { fetchSource, textSharer, type Stored } from "../registry/schema-body.ts";
 import { decodeWithOrigin, encodeByOrigin, type Registered } from "./origins.ts";
-import { bytesOf, json, type Encoded, type Serde } from "./serde.ts";
+import { bytesOf, json, type Serde } from "./serde.ts";
 
 export interface SubjectOptions {
   /** To write with. Default: the latest. */
@@ -19,7 +19,7 @@ export interface SubjectOptions {
 /** `T` is the caller's word; `rivulet schema types` writes it. Under `drive()` records are plain JSON. */
 export function subject<T = unknown>(name: string, { version }: SubjectOptions = {}): Serde<T> {
   const readers = new Readers();
-  let writer: Registered | undefined;
+  let writer: (Registered & { readonly id: number }) | undefined;
   let standIn: Serde<T> | undefined;
   return {
     encode(value) {
@@ -31,20 +31,20 @@ export function subject<T = unknown>(name: string, { version }: SubjectOptions =
       return framed;
     },
     decode(payload) {
-      if (standIn !== undefined) return standIn.decode(payload);
-      const id = idIn(payload);
-      if (id === 0)
+      const framed = splitId(bytesOf(payload));
+      if (standIn !== undefined) return standIn.decode(framed?.payload ?? payload);
+      if (framed === null)
         throw new TypeError(`Cannot read a record of ${name}: it must begin with a schema's id`);
-      const reader = readers.get(id);
+      const reader = readers.get(framed.id);
       if (reader === undefined)
-        throw new TypeError(`Cannot read a record: the registry has no schema ${id}`);
-      return decodeWithOrigin(reader, bytesOf(payload).subarray(schemaPrefixBytes)) as T;
+        throw new TypeError(`Cannot read a record: the registry has no schema ${framed.id}`);
+      return decodeWithOrigin(reader, framed.payload) as T;
     },
     schemas: {
       async prepareToRead(payloads, registry) {
         standIn = undefined;
-        for (const id of new Set(payloads.map(idIn)))
-          if (id !== 0) await readers.learn(id, registry);
+        for (const id of new Set(payloads.map((payload) => splitId(bytesOf(payload))?.id)))
+          if (id !== undefined) await readers.learn(id, registry);
       },
       async prepareToWrite(registry) {
         standIn = undefined;
@@ -58,12 +58,6 @@ export function subject<T = unknown>(name: string, { version }: SubjectOptions =
 
 const pathOf = (subject: string): string => `/subjects/${encodeURIComponent(subject)}/versions`;
 
-/** 0: it names none. */
-function idIn(payload: Encoded): number {
-  const id = unframe("value", bytesOf(payload), [])?.id;
-  return typeof id === "number" ? id : 0;
-}
-
 const heldMax = 16;
 
 /**
@@ -71,15 +65,15 @@ const heldMax = 16;
  * collected: records that take turns among many schemas must not cost a codec each.
  */
 class Readers {
-  readonly #known = new Map<number, { make(): Codec; made: WeakRef<Registered> }>();
+  readonly #known = new Map<SchemaId, { make(): Codec; made: WeakRef<Registered> }>();
   readonly #held: Registered[] = [];
   readonly #sharingTexts = textSharer();
 
   /** An id that the registry does not know is the record's fault, and must not hold up the records around it. It may be given later. */
-  async learn(id: number, registry: Registry): Promise<void> {
+  async learn(id: SchemaId, registry: Registry): Promise<void> {
     if (this.#known.has(id)) return;
     try {
-      const stored = (await registry(`/schemas/ids/${id}`)) as Stored;
+      const stored = (await registry(schemaPath(id))) as Stored;
       const source = this.#sharingTexts(await fetchSource(stored, registry));
       const maker = await makers[source.type]();
       const make = () => maker(source);
@@ -89,7 +83,7 @@ class Readers {
     }
   }
 
-  get(id: number): Registered | undefined {
+  get(id: SchemaId): Registered | undefined {
     const known = this.#known.get(id);
     if (known && !known.made.deref()) known.made = this.#hold({ id, codec: known.make() });
     return known?.made.deref();

@@ -3,6 +3,7 @@
 import type { Change, Header, Payload } from "../dataflow/change.ts";
 import { Graph, type Flow, type Named } from "../dataflow/graph.ts";
 import { sink, source, type InputRecord } from "../dataflow/ports.ts";
+import { recordParts, withIdInFront, withoutIds, type RecordPart } from "../records/schema-id.ts";
 import { forgetOrigin } from "./origins.ts";
 import { anyKey, json, string, type Serde } from "./serde.ts";
 
@@ -50,11 +51,14 @@ export class Topics {
     const { key = string() as Serde<K>, value = json<V>(), time, name, global } = options;
     this.serdes.push(key, value);
     if (!this.inputs.has(topic)) this.inputs.set(topic, { key, value });
+    const framed = framedParts({ key, value });
+    const payloadOf = (record: InputRecord, part: RecordPart): Payload =>
+      framed.includes(part) ? withIdInFront(part, record[part], record.headers) : record[part];
     const decode = (record: InputRecord): Change<V> => {
-      const itsKey = decoded(key, record.key);
-      const after = decoded(value, record.value) ?? undefined;
+      const itsKey = decoded(key, payloadOf(record, "key"));
+      const after = decoded(value, payloadOf(record, "value")) ?? undefined;
       const at = time && after !== undefined ? checked(time(after, itsKey)) : record.timestamp;
-      const headers = record.headers.length === 0 ? undefined : record.headers;
+      const headers = record.headers.length === 0 ? undefined : withoutIds(framed, record.headers);
       return { key: itsKey, before: undefined, after, time: at, window: undefined, headers };
     };
     const flow = source<V>(this.graph, {
@@ -63,9 +67,10 @@ export class Topics {
       global,
       decode,
       timeOf: time && ((record) => decode(record).time),
-      ...((key.schemas ?? value.schemas) && {
+      ...(framed.length > 0 && {
         async prepare(records, registry) {
-          const all = (part: "key" | "value") => records.flatMap((record) => record[part] ?? []);
+          const all = (part: RecordPart) =>
+            records.flatMap((record) => payloadOf(record, part) ?? []);
           await key.schemas?.prepareToRead(all("key"), registry);
           await value.schemas?.prepareToRead(all("value"), registry);
         },
@@ -79,17 +84,19 @@ export class Topics {
     const value: Serde<unknown> = options.value ?? json();
     this.serdes.push(key, value);
     if (!this.outputs.has(topic)) this.outputs.set(topic, { key, value });
+    const framed = framedParts({ key, value });
     sink(flow, {
       name: options.name,
       topic,
       encode(change) {
         const [itsKey, after] = [keyOf(change) as K, (change.after ?? null) as V];
         if (key.schemas) forgetOrigin(itsKey);
+        const headers = options.headers?.(after, itsKey) ?? change.headers;
         return {
           key: encoded(key, itsKey),
           value: encoded(value, after),
           partition: options.partition?.(after, itsKey),
-          headers: options.headers?.(after, itsKey) ?? change.headers,
+          headers: headers && withoutIds(framed, headers),
         };
       },
       async prepare(registry) {
@@ -99,6 +106,9 @@ export class Topics {
     });
   }
 }
+
+/** Other serdes may pass bytes on as they are, which then need the header with their schema's id. */
+const framedParts = (serdes: Serdes) => recordParts.filter((part) => serdes[part].schemas);
 
 /** The key as an app's functions see it: with its window, if it has one. */
 export function keyOf({ key, window }: Pick<Change, "key" | "window">): unknown {

@@ -182,6 +182,7 @@ function guarded(side: Side, converter: Converter): Converter {
   return {
     encode: (topic, schema, value) =>
       asDataError(() => converter.encode(topic, schema, value), write),
-    decode: (topic, wire) => asDataError(() => converter.decode(topic, wire), read),
+    decode: (topic, wire, headers) =>
+      asDataError(() => converter.decode(topic, wire, headers), read),
   };
 }

@@ -5,6 +5,7 @@
 // Promise: the registry is asked once for each schema and subject. What it refuses is a DataError; when it cannot be
 // reached, the error is an ordinary one. Left to others: each format's mapping to Connect's schemas.
 
+import { schemaPath, splitId, withIdInFront, type SchemaId } from "../../records/schema-id.ts";
 import { Mismatch, type Codec } from "../../registry/codec.ts";
 import { InvalidSchema, type SchemaSource, type SchemaType } from "../../registry/format.ts";
 import { fetchSource, type Stored } from "../../registry/schema-body.ts";
@@ -74,7 +75,7 @@ export function registryConverter(format: Format, options: Options): Converter {
     (settings["use.latest.version"] || settings["use.schema.id"] >= 0);
   const printed = oncePerSchema((schema) => format.print(schema));
   const writers = new Map<string, Map<string, Registered>>();
-  const readers = new Map<number, (payload: Uint8Array) => Typed>();
+  const readers = new Map<SchemaId, (payload: Uint8Array) => Typed>();
   return {
     encode(topic, given, value) {
       if (value === null || value === undefined) return null;
@@ -88,13 +89,12 @@ export function registryConverter(format: Format, options: Options): Converter {
       const found = isFixed ? schemas.fixed(subject) : schemas.register(subject, text);
       return found.then((registered) => framed(keep(bySubject, subject, registered), json));
     },
-    decode(_topic, wire) {
+    decode(_topic, wire, headers = []) {
       if (wire === null) return { value: null };
-      const bytes = bytesOf(wire);
-      if (bytes.length < 5 || bytes[0] !== 0)
+      const found = splitId(bytesOf(withIdInFront(options.side, wire, headers)!));
+      if (found === null)
         throw new Mismatch("does not begin with a schema's id. Name the converter that wrote it");
-      const id = new DataView(bytes.buffer, bytes.byteOffset).getInt32(1);
-      const payload = bytes.subarray(5);
+      const { id, payload } = found;
       const read = readers.get(id);
       return read?.(payload) ?? schemas.reader(id).then((made) => keep(readers, id, made)(payload));
     },
@@ -151,14 +151,12 @@ class RegistrySchemas {
 
   async fixed(subject: string): Promise<Registered> {
     const id = this.#options.settings["use.schema.id"];
-    const stored = await this.#ask(
-      id < 0 ? `${pathOf(subject)}/versions/latest` : `/schemas/ids/${id}`,
-    );
+    const stored = await this.#ask(id < 0 ? `${pathOf(subject)}/versions/latest` : schemaPath(id));
     return { id: id < 0 ? stored.id : id, codec: this.#codecOf(await this.#sourceOf(stored)) };
   }
 
-  async reader(id: number): Promise<(payload: Uint8Array) => Typed> {
-    const source = await this.#sourceOf(await this.#ask(`/schemas/ids/${id}`));
+  async reader(id: SchemaId): Promise<(payload: Uint8Array) => Typed> {
+    const source = await this.#sourceOf(await this.#ask(schemaPath(id)));
     const codec = this.#codecOf(source);
     const read = this.#format.readerOf(source);
     return (payload) => read(decoded(codec, payload));

@@ -15,7 +15,11 @@ export interface Typed {
 /** A promise comes only where the registry must be asked, once for a schema. What is returned is owned by the caller. */
 export interface Converter {
   encode(topic: string, schema: Schema | undefined, value: unknown): Wire | Promise<Wire>;
-  decode(topic: string, wire: Wire): Typed | Promise<Typed>;
+  decode(
+    topic: string,
+    wire: Wire,
+    headers?: readonly (readonly [string, Wire])[],
+  ): Typed | Promise<Typed>;
 }
 
 /** Throws Mismatch. */

@@ -81,9 +81,9 @@ export class Pipeline {
     this.stage = "HEADER_CONVERTER";
     const decoded = read.headers.map((pair) => headers.decode(pair));
     this.stage = "KEY_CONVERTER";
-    return then(keys.decode(topic, read.key), (key) => {
+    return then(keys.decode(topic, read.key, read.headers), (key) => {
       this.stage = "VALUE_CONVERTER";
-      return then(values.decode(topic, read.value), (value) => ({
+      return then(values.decode(topic, read.value, read.headers), (value) => ({
         topic,
         origin,
         first,

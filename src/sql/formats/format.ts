@@ -7,6 +7,7 @@
 import { Buffer } from "node:buffer";
 import { parseAnyNames } from "../../bytes/numeric-names.ts";
 import { messageOf } from "../../errors.ts";
+import { splitId, type SchemaId } from "../../records/schema-id.ts";
 import { Mismatch } from "../../registry/codec.ts";
 import { parseExact } from "../../registry/exact-json.ts";
 import { InvalidSchema, type SchemaSource } from "../../registry/format.ts";
@@ -54,7 +55,7 @@ export interface FormatSpec {
 
 /** What is known of the registry. `idOf` is asked when the first row is written. */
 export interface Schemas {
-  sourceOf(id: number): SchemaSource | undefined;
+  sourceOf(id: SchemaId): SchemaSource | undefined;
   idOf(source: SchemaSource): number;
 }
 
@@ -130,12 +131,6 @@ export function schemaToRegister(spec: FormatSpec): SchemaSource | undefined {
       references: [],
     }
   );
-}
-
-/** The id of the schema that a record names; undefined where it names none. */
-export function schemaIdOf(bytes: Uint8Array | null): number | undefined {
-  if (bytes === null || bytes.length < 5 || bytes[0] !== 0) return undefined;
-  return (bytes[1] << 24) | (bytes[2] << 16) | (bytes[3] << 8) | bytes[4];
 }
 
 /**
@@ -314,18 +309,18 @@ const readersMax = 100;
 
 function framed(spec: FormatSpec, schemas: Schemas | undefined): ValueCodec {
   const language = languages[spec.name]!;
-  const readers = new Map<number, ValueCodec>();
+  const readers = new Map<SchemaId, ValueCodec>();
   let writer: { head: Buffer; codec: ValueCodec } | undefined;
   return {
     read(bytes) {
-      const id =
-        schemaIdOf(bytes) ?? fail("invalid_record", "it does not begin with a schema's id");
+      const { id, payload } =
+        splitId(bytes) ?? fail("invalid_record", "it does not begin with a schema's id");
       if (!readers.has(id)) {
         if (readers.size >= readersMax) readers.clear();
         const source = schemas?.sourceOf(id) ?? fail("invalid_record", `there is no schema ${id}`);
         readers.set(id, schemaCodec(language, source, spec));
       }
-      return readers.get(id)!.read(bytes.subarray(5));
+      return readers.get(id)!.read(payload);
     },
     write(value) {
       if (writer === undefined) {

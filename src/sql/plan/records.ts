@@ -3,7 +3,7 @@
 import { Buffer } from "node:buffer";
 import type { Change, Header, Payload, Window } from "../../dataflow/change.ts";
 import type { InputRecord, Registry, Sink, Source as Reader } from "../../dataflow/ports.ts";
-import { schemaHeaders } from "../../records/schema-id.ts";
+import { recordParts, withIdInFront, withoutIds } from "../../records/schema-id.ts";
 import type { HeaderColumn, Source } from "../catalogue.ts";
 import { fail, SqlError } from "../errors.ts";
 import { createFormat, formatTraits } from "../formats/format.ts";
@@ -22,50 +22,56 @@ export interface Decoded {
   readonly value: Row | null;
 }
 
+type Encoded = Pick<InputRecord, "key" | "value" | "headers">;
+
 /** Reads and writes the records of one source. Both throw SqlError, and need their `prepare` first. */
 export class RecordCodec {
   readonly #source: Stored;
   readonly #schemas = { KEY: new SchemaCache(), VALUE: new SchemaCache() };
+  readonly #registeredParts: readonly Part[];
   readonly #key: ReturnType<typeof createFormat>;
   readonly #value: ReturnType<typeof createFormat>;
 
   constructor(source: Stored) {
     this.#source = source;
+    this.#registeredParts = parts.filter((part) => formatTraits[specOf(source, part).name].infers);
     this.#key = createFormat(specOf(source, "KEY"), this.#schemas.KEY);
     this.#value = createFormat(specOf(source, "VALUE"), this.#schemas.VALUE);
   }
 
   readonly prepareToRead = async (
-    records: readonly Pick<InputRecord, "key" | "value">[],
+    records: readonly Encoded[],
     registry: Registry,
   ): Promise<void> => {
-    for (const part of this.#registeredParts())
+    for (const part of this.#registeredParts)
       await this.#schemas[part].learn(
-        records.map((record) => (part === "KEY" ? record.key : record.value)),
+        records.map((record) => this.#bytesIn(record, part)),
         registry,
       );
   };
 
   readonly prepareToWrite = async (registry: Registry): Promise<void> => {
-    for (const part of this.#registeredParts())
+    for (const part of this.#registeredParts)
       if (specOf(this.#source, part).schema === undefined)
         for (const schema of schemasOf(this.#source, part, undefined))
           await this.#schemas[part].register(schema, registry);
   };
 
-  #registeredParts(): Part[] {
-    return parts.filter((part) => formatTraits[specOf(this.#source, part).name].infers);
+  #bytesIn({ key, value, headers }: Encoded, part: Part): Uint8Array | null {
+    const [name, payload] = part === "KEY" ? (["key", key] as const) : (["value", value] as const);
+    const isFramed = this.#registeredParts.includes(part);
+    return bytesOf(isFramed ? withIdInFront(name, payload, headers) : payload);
   }
 
-  decode(record: Pick<InputRecord, "key" | "value">): Decoded {
+  decode(record: Encoded): Decoded {
     const { keys, window: kind } = this.#source;
-    let bytes = keys.length === 0 ? null : bytesOf(record.key);
+    let bytes = keys.length === 0 ? null : this.#bytesIn(record, "KEY");
     let window: Window | undefined;
     if (kind !== undefined && bytes !== null) ({ key: bytes, window } = splitWindow(bytes, kind));
     return {
       key: bytes && this.#key.decode(bytes),
       window,
-      value: this.#value.decode(bytesOf(record.value)),
+      value: this.#value.decode(this.#bytesIn(record, "VALUE")),
     };
   }
 
@@ -153,7 +159,7 @@ function headerValue({ header }: HeaderColumn, headers: readonly Header[]): Valu
 /** Those that name a schema are true of the input alone. */
 function passedOn(headers: readonly Header[]): readonly Header[] | undefined {
   if (headers.length === 0) return undefined;
-  return headers.filter(([name]) => name !== schemaHeaders.key && name !== schemaHeaders.value);
+  return withoutIds(recordParts, headers);
 }
 
 /** What WITH (TIMESTAMP=..) says a row's time is; undefined for a row that has none, which is logged. */

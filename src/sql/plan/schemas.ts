@@ -1,12 +1,11 @@
 // The schema registry as SQL needs it, over its REST API: schemas with all that they refer to, and their ids.
 
-import { Buffer } from "node:buffer";
-import type { InputRecord, Registry } from "../../dataflow/ports.ts";
+import type { Registry } from "../../dataflow/ports.ts";
 import { messageOf } from "../../errors.ts";
+import { schemaPath, splitId, type SchemaId } from "../../records/schema-id.ts";
 import type { SchemaSource } from "../../registry/format.ts";
 import { fetchSource, textSharer, type SchemaBody } from "../../registry/schema-body.ts";
 import { fail } from "../errors.ts";
-import { schemaIdOf } from "../formats/format.ts";
 
 /** To be registered: `body` is that of POST /subjects/{subject}/versions. */
 export interface NewSchema {
@@ -65,26 +64,23 @@ function unlessAbsent(error: unknown): undefined {
 /** What a format asks for without waiting, fetched beforehand. One for each part of a topic. */
 export class SchemaCache {
   /** None is forgotten: records of earlier pages may still wait in other partitions' queues. */
-  readonly #sources = new Map<number, SchemaSource>();
+  readonly #sources = new Map<SchemaId, SchemaSource>();
   readonly #sharingTexts = textSharer();
   #writtenId: number | undefined;
 
-  readonly sourceOf = (id: number): SchemaSource | undefined => this.#sources.get(id);
+  readonly sourceOf = (id: SchemaId): SchemaSource | undefined => this.#sources.get(id);
 
   readonly idOf = (): number =>
     this.#writtenId ?? fail("invalid_format", "The schema to write with has not been registered");
 
   /** An id or a reference that the registry does not know spoils its records, not the query. */
-  async learn(payloads: readonly InputRecord["value"][], registry: Registry): Promise<void> {
-    const asked = new Set<number>();
+  async learn(payloads: readonly (Uint8Array | null)[], registry: Registry): Promise<void> {
+    const asked = new Set<SchemaId>();
     for (const payload of payloads) {
-      // Framed bytes that happen to be UTF-8 come as text.
-      const id = schemaIdOf(
-        typeof payload === "string" ? Buffer.from(payload.slice(0, 5)) : payload,
-      );
+      const id = payload === null ? undefined : splitId(payload)?.id;
       if (id === undefined || this.#sources.has(id) || asked.has(id)) continue;
       asked.add(id);
-      const found = await fetchSchema(registry, `/schemas/ids/${id}`).catch(unlessAbsent);
+      const found = await fetchSchema(registry, schemaPath(id)).catch(unlessAbsent);
       if (found !== undefined) this.#sources.set(id, this.#sharingTexts(found.source));
     }
   }

@@ -5,12 +5,7 @@
 
 import { Buffer } from "node:buffer";
 import type { SchemaSource } from "../../../src/registry/format.ts";
-import {
-  createFormat,
-  inferColumns,
-  schemaIdOf,
-  type FormatSpec,
-} from "../../../src/sql/formats/format.ts";
+import { createFormat, inferColumns, type FormatSpec } from "../../../src/sql/formats/format.ts";
 import { jsonTextReader, jsonTextWriter } from "../../../src/sql/formats/json-values.ts";
 import { fetchSchema } from "../../../src/sql/plan/schemas.ts";
 import { latestSchema, specOf, type Part, type Stored } from "../../../src/sql/plan/storage.ts";
@@ -62,7 +57,7 @@ export async function jsonOf(
   if (spec.name === "JSON_SR") return parseJson(buffer.toString("utf8", 5));
   if (spec.name === "DELIMITED" || spec.name === "NONE") return buffer.toString();
   if (spec.name === "KAFKA") return kafkaJson(buffer, spec.columns[0]?.type);
-  const id = spec.name === "PROTOBUF_NOSR" ? undefined : schemaIdOf(bytes);
+  const id = spec.name === "PROTOBUF_NOSR" ? undefined : buffer.readInt32BE(1);
   const found =
     id === undefined ? undefined : await fetchSchema(sandbox.registry, `/schemas/ids/${id}`);
   const { own, type, isBare } = bySchema(spec, found && { id: id!, source: found.source });

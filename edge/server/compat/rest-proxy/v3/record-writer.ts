@@ -6,7 +6,7 @@ import type { TopicView } from "../../../../../src/broker/broker.ts";
 import { encodeUtf8, ownText } from "../../../../../src/bytes/unicode.ts";
 import { faultOf, granted } from "../../../../../src/errors.ts";
 import { limits } from "../../../../../src/limits.ts";
-import { recordParts, type RecordPart } from "../../../../../src/records/schema-id.ts";
+import { recordParts, withoutIds, type RecordPart } from "../../../../../src/records/schema-id.ts";
 import { int32, objectOf, oneOf, text } from "../../../../../src/registry/json-fields.ts";
 import { parseTime } from "../../../positions.ts";
 import type { RecordInput } from "../../../record-json.ts";
@@ -60,7 +60,7 @@ const readRecord = exactObjectOf({
 type Part = ReturnType<typeof readPart>;
 
 /** What a report says of a key or value, beside its size. */
-type Format = { readonly type: string };
+type Format = { readonly type: string; readonly schema_id?: number };
 
 interface Prepared {
   readonly record: RecordInput;
@@ -136,6 +136,8 @@ export class RecordWriter {
       const given = sent[part];
       if (given !== undefined)
         [record[part], formats[part]] = await this.#encode(view, part, given);
+      if (formats[part]?.schema_id !== undefined)
+        record.headers = withoutIds([part], record.headers);
     }
     await admit(this.#http, view, [record]);
     return { record, formats };
