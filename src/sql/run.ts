@@ -47,7 +47,7 @@ export function persistentGraph(query: PersistentQuery, given: Environment = {})
   const flow = result.step.yields === "table" ? emit(rows) : rows;
   if (target.topic !== undefined && query.role !== "keep")
     sink(
-      target.kind === "table" ? topicRows(flow, result.step, given) : flow,
+      target.kind === "table" ? topicRows(flow, result, given) : flow,
       topicWriter(target as Stored),
     );
   const layouts = new Map<string, ViewLayout>();

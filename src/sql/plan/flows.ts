@@ -89,11 +89,12 @@ function reading(step: StepOf<"read">, wiring: Wiring): Flow<Row> {
   const records = source(wiring.graph, topicReader(step.source as Stored, wiring));
   if (step.yields === "stream") return records;
   const width = step.slots.length;
-  // A row that was stored before the query was replaced lacks the columns that its source has got since.
-  return mapValues(toTable(records), (row) =>
-    row.length < width ? [...row, ...nulls(width - row.length)] : row,
-  );
+  return mapValues(toTable(records), (row) => padded(row, width));
 }
+
+/** A row that was stored before the query was replaced lacks the columns that were added since. */
+export const padded = (row: Row, width: number): Row =>
+  row.length < width ? [...row, ...nulls(width - row.length)] : row;
 
 function filtering(step: StepOf<"filter">, wiring: Wiring): Flow<Row> {
   const input = flowOf(step.input, wiring);

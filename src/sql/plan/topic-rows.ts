@@ -6,13 +6,19 @@ import { rowBytes } from "../../dataflow/key-bytes.ts";
 import { map } from "../../dataflow/map.ts";
 import { SqlError } from "../errors.ts";
 import type { Row } from "../types.ts";
-import { stepsOf, type Environment, type Step } from "./steps.ts";
+import { padded } from "./flows.ts";
+import type { Result } from "./result.ts";
+import { stepsOf, type Environment } from "./steps.ts";
 
 const shared =
   "Two rows of a FULL JOIN have one key with a NULL in it: the topic holds the first, and pull queries see both";
 
-/** `table` has the rows of the step. Of those that share a key, the first has it until it goes; the others are logged. */
-export function topicRows(table: Flow<Row>, step: Step, { log }: Environment): Flow<Row> {
+/** `table` has the rows of the result. Of those that share a key, the first has it until it goes; the others are logged. */
+export function topicRows(
+  table: Flow<Row>,
+  { step, values }: Result,
+  { log }: Environment,
+): Flow<Row> {
   const width = step.key.length;
   // A compacted topic takes no record without a key, and Protobuf would make it 0.
   if (width === 1)
@@ -35,7 +41,9 @@ export function topicRows(table: Flow<Row>, step: Step, { log }: Environment): F
         if (change.after === undefined) rows.delete(marks);
         else rows.set(marks, change.after);
         waiting.set(id, rows.size > 0 ? [...rows] : undefined);
-        if (first === marks) send(withValues(change, change.before, rows.values().next().value));
+        const row = rows.values().next().value;
+        if (first === marks)
+          send(withValues(change, change.before, row && padded(row, values.length)));
         else if (change.after !== undefined) log?.(new SqlError("invalid_value", shared));
       };
       return [receive];
