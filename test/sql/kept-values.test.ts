@@ -221,15 +221,14 @@ test("two rows of a FULL JOIN with one key neither overwrite nor delete each oth
 });
 
 test("a row that waits for its key has nulls in the columns that its table got since", async () => {
-  const table = (columns: string) => `CREATE OR REPLACE TABLE out AS
-    SELECT ROWKEY, ROWKEY_1, ${columns} FROM x FULL JOIN y ON x.a = y.a AND x.b = y.b WHERE v > 0 OR w > 0`;
+  const join = "FROM x FULL JOIN y ON x.a = y.a AND x.b = y.b WHERE v > 0 OR w > 0";
   const sandbox = await after(`
     CREATE TABLE x (a INT PRIMARY KEY, b INT PRIMARY KEY, v INT) ${topic("x")};
     CREATE TABLE y (a INT PRIMARY KEY, b INT PRIMARY KEY, w INT) ${topic("y")};
-    ${table("w")};
+    CREATE TABLE out AS SELECT ROWKEY, ROWKEY_1, w ${join};
     INSERT INTO x VALUES (1, NULL, 1);
     INSERT INTO y VALUES (1, NULL, 2);
-    ${table("w, v")};
+    CREATE OR REPLACE TABLE out AS SELECT ROWKEY, ROWKEY_1, w, v ${join};
     INSERT INTO x VALUES (1, NULL, 0);`);
   expect(sandbox.read("OUT").at(-1)!.value).toBe('{"W":2,"V":null}');
 });
