@@ -13,13 +13,21 @@ const broker = await startBroker();
 const client = connect(broker.url);
 afterAll(() => broker[Symbol.asyncDispose]());
 
-/** A session that writes the topic of its name and checks once. */
-async function warns(name: string, epochs: readonly number[]): Promise<boolean> {
+/** A session that writes the topic of its name and checks once, and again after each of `between`. */
+async function warns(
+  name: string,
+  epochs: readonly number[],
+  ...between: ((watch: RecoveryWatch) => unknown)[]
+): Promise<boolean> {
   using listed = spyOn(client.admin, "listPartitions");
   listed.mockResolvedValue(epochs.map((leaderEpoch) => ({ leaderEpoch })) as never);
   const over = new AbortController();
+  const endRound = async (due: () => void) => {
+    await (between.shift() ?? (() => over.abort()))(watch);
+    due();
+  };
   const setTimer = (ms: number, due: () => void) =>
-    systemWorld.setTimer(ms === 2_000 ? 60_000 : 0, ms === 60_000 ? () => over.abort() : due);
+    systemWorld.setTimer(ms === 2_000 ? 60_000 : 0, ms === 60_000 ? () => void endRound(due) : due);
   let hasWarned = false;
   const warn = () => (hasWarned = true);
   const task = { client, index: 0, spec: { tasks: 1 }, world: { setTimer }, warn };
@@ -38,6 +46,7 @@ test.each([
   ["added", [[1], [1, 1], [1, 100_002]], 1],
   ["copyless", [[200_003], [100_002]], 1],
   ["leaderless", [[100_002], [0], [100_003]], 0],
+  ["restored", [[], [63_000_001], [63_000_001, 63_000_001], [63_100_002]], 1],
   ["restarted", [[1], [40_000], [80_000], [120_000]], 0],
 ])("%s: epochs %j warn %d times", async (name, history, count) => {
   await client.admin.createTopic(name);
@@ -62,13 +71,51 @@ test("the watch begins again with changed offsets, and with a topic that is made
   expect(await warns("a", [100_002])).toBe(true);
 });
 
-test("a source stores its baselines despite forged ones and refusals", async () => {
+const watched = async (name: string) =>
+  (await new StoredOffsets(client, name).read()).baselines().map(({ topic }) => topic);
+
+test("a deleted topic is forgotten in the third round, until the next write", async () => {
+  const counts: number[] = [];
+  const count = async () => counts.push((await watched("b")).length);
+  const write = (watch: RecoveryWatch) => watch.meet([{ topic: "b" }]);
+  await warns("b", [1], () => client.admin.deleteTopic("b"), count, count, count, write, count);
+  expect(counts).toEqual([1, 1, 0, 1]);
+});
+
+test("the watch does not make deleted offsets' topic anew, and saves when it is back", async () => {
+  const topic = "__connect_offsets.c";
+  await broker.send("late", [{ value: 1 }]);
+  let found: unknown;
+  await warns(
+    "c",
+    [1],
+    (watch) => client.admin.deleteTopic(topic).then(() => watch.meet([{ topic: "late" }])),
+    async () => {
+      found = await client.admin.describeTopic(topic).catch(() => null);
+      await client.admin.createTopic(topic).catch(() => null);
+    },
+  );
+  expect(found).toBeNull();
+  expect(await watched("c")).toEqual(["late"]);
+});
+
+test("a source warns and stores its baselines despite forged ones and refusals", async () => {
   const name = "whole";
   const stored = new StoredOffsets(client, name);
   await stored.create();
-  await broker.send("__connect_offsets.whole", [{ key: "[", value: { task: 0, topic: "new" } }]);
+  await client.admin.createTopic("old");
+  const rows = ["\ud800", "old"].map((topic) => ({ task: 1, topic, id: null, epochs: [] }));
+  await broker.send(
+    "__connect_offsets.whole",
+    [{ task: 0, topic: "new" }, ...rows].map((value, at) => ({ key: `[${at}`, value })),
+  );
+  const ended = Promise.withResolvers<void>();
   using listed = spyOn(client.admin, "listPartitions");
-  listed.mockImplementation(() => Promise.reject(new Error("Refused")));
+  listed.mockImplementation(async (topic) => {
+    if (topic !== "old") throw new Error("Refused");
+    await ended.promise;
+    return [{ leaderEpoch: 100_002 }] as never;
+  });
   const over = new AbortController();
   const settings = { name, "connector.class": "datagen", topic: "new", iterations: "1" };
   await run({
@@ -80,11 +127,11 @@ test("a source stores its baselines despite forged ones and refusals", async () 
     signal: over.signal,
     raiseFence: () => client.raiseFence(name),
     mayGoOn: async () => true,
-    log: () => over.abort(),
+    log: () => ended.resolve(),
     answer() {},
-    warn() {},
+    warn: (about: string) => about === "recovery" && over.abort(),
     report() {},
   } as never);
   expect((await stored.read()).all()).toHaveLength(1);
-  expect(stored.baselines()).toHaveLength(2);
+  expect(stored.baselines()).toHaveLength(4);
 });

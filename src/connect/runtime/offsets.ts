@@ -73,8 +73,11 @@ export class StoredOffsets {
     });
   }
 
-  async saveBaseline(value: Baseline, signal: AbortSignal): Promise<void> {
-    const key = JSON.stringify([value.task, value.topic]);
+  /** null forgets it. */
+  async saveBaseline(of: Baseline, value: Baseline | null, signal: AbortSignal): Promise<void> {
+    const key = JSON.stringify([of.task, of.topic]);
+    // Throws if it was deleted. The write would make it anew, not compacted, and later offsets would expire.
+    await this.#client.admin.describeTopic(this.#topic, { signal });
     await this.#client.send(this.#topic, [{ key, value }], { signal });
   }
 

@@ -37,12 +37,23 @@ export class SourceSession {
   async run(): Promise<void> {
     const task = this.#task;
     const fence = await this.#takeOver();
+    const watch = new RecoveryWatch(task, this.#offsets);
+    const over = new AbortController();
+    void watch.run(over.signal);
+    try {
+      await this.#copy((records) => watch.meet(records).then(() => this.#commit(records, fence)));
+      if (!task.signal.aborted) task.log("info", "The source has ended");
+      await aborted(task.signal);
+    } finally {
+      over.abort();
+    }
+  }
+
+  /** Until the source or the task ends. */
+  async #copy(commit: (records: readonly AtomicRecord[]) => Promise<void>): Promise<void> {
+    const task = this.#task;
     const over = new AbortController();
     const signal = AbortSignal.any([task.signal, over.signal]);
-    const watch = new RecoveryWatch(task, this.#offsets);
-    const watching = watch.run(signal);
-    const commit = (records: readonly AtomicRecord[]) =>
-      watch.meet(records).then(() => this.#commit(records, fence));
     const queue = new CommitQueue(commit, () => over.abort());
     const reading = this.#read(queue, signal).catch((thrown: unknown) => {
       if (!signal.aborted) throw thrown;
@@ -54,8 +65,6 @@ export class SourceSession {
     } finally {
       await queue.drain().finally(() => over.abort());
     }
-    if (!task.signal.aborted) task.log("info", "The source has ended");
-    await Promise.all([watching, watch.run(task.signal)]);
   }
 
   /** Where a new revision shares the parts of the source out anew, a part's former owner may be any task of the old one: the
