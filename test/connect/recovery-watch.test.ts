@@ -1,7 +1,7 @@
 // A source after a recovery, with leader epochs as the test tells them.
 
 import { afterAll, expect, spyOn, test } from "bun:test";
-import { connect } from "../../edge/client/client.ts";
+import { connect, RivuletError } from "../../edge/client/client.ts";
 import { alterOffsets } from "../../src/connect/runtime/alter-offsets.ts";
 import { run } from "../../src/connect/runtime/connector-job.ts";
 import { StoredOffsets } from "../../src/connect/runtime/offsets.ts";
@@ -69,6 +69,8 @@ test("the watch begins again with changed offsets, and with a topic that is made
   await client.admin.deleteTopic("a");
   expect(await warns("a", [1])).toBe(false);
   expect(await warns("a", [100_002])).toBe(true);
+  await client.admin.deleteTopic("a");
+  expect(await warns("a", [300_000])).toBe(false);
 });
 
 const watched = async (name: string) =>
@@ -77,9 +79,27 @@ const watched = async (name: string) =>
 test("a deleted topic is forgotten in the third round, until the next write", async () => {
   const counts: number[] = [];
   const count = async () => counts.push((await watched("b")).length);
-  const write = (watch: RecoveryWatch) => watch.meet([{ topic: "b" }]);
-  await warns("b", [1], () => client.admin.deleteTopic("b"), count, count, count, write, count);
+  await warns(
+    "b",
+    [1],
+    () => client.admin.deleteTopic("b"),
+    count,
+    count,
+    count,
+    (watch) => watch.meet([{ topic: "b" }]),
+    count,
+  );
   expect(counts).toEqual([1, 1, 0, 1]);
+});
+
+test("a topic that does not answer stays watched", async () => {
+  await warns("d", [1]);
+  const away = Object.assign(Object.create(RivuletError.prototype) as Error, { retryable: true });
+  const describe = client.admin.describeTopic.bind(client.admin);
+  using described = spyOn(client.admin, "describeTopic");
+  described.mockImplementation((name) => (name === "d" ? Promise.reject(away) : describe(name)));
+  await warns("d", [1], ...Array.from({ length: 3 }, () => () => null));
+  expect(await watched("d")).toEqual(["d"]);
 });
 
 test("the watch does not make deleted offsets' topic anew, and saves when it is back", async () => {
