@@ -125,14 +125,12 @@ function stateOf(top: Step): unknown[] {
 
 /** A subquery may change them under the same names. Only a plain COUNT keeps nothing of its values. */
 function aggregatedTypes(top: Step, environment: Environment): unknown[] {
+  const stored = asStored(environment);
   return stepsOf(top)
     .filter((step) => step.kind === "aggregate")
     .flatMap(({ calls, input }) =>
       calls
         .filter((call) => call.distinct || call.name.toUpperCase() !== "COUNT")
-        .map(
-          (call) =>
-            compileAggregate(call, scopeOf(input.slots, asStored(environment))).argumentTypes,
-        ),
+        .map((call) => compileAggregate(call, scopeOf(input.slots, stored)).argumentTypes),
     );
 }

@@ -21,6 +21,7 @@ export interface Question {
   readonly tables: readonly ViewTable[];
   /** Each row of the Answer is then one text: the JSON arrays of some rows, with line breaks between them. */
   readonly asLines?: boolean;
+  /** The limits of functions, and the form of times in those lines. */
   readonly settings?: Settings;
 }
 

@@ -104,7 +104,7 @@ export class Consumer {
     return await (await instancesOf(this.http)).put({ ...before, ...changes }, before.revision);
   }
 
-  /** `decide` is called again if another request came first. */
+  /** Resolves with what was stored. `decide` is called again if another request came first. */
   async change(decide: (instance: Instance) => Partial<Instance> | Promise<Partial<Instance>>) {
     for (;;) {
       const before = await this.get();
@@ -140,7 +140,7 @@ export class Consumer {
     await this.commit(standing, offsets);
   }
 
-  /** Waits not so long that the next request takes records for undelivered. */
+  /** A slow commit goes on unawaited: else the next request would take records for undelivered. */
   async autoCommit(instance: Instance, standing: Standing): Promise<void> {
     const over = this.#commitIfAuto(instance, standing).then(() => true);
     if (await within(this.http.services.world, handOutMsMax / 2, over)) return;
