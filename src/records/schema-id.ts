@@ -33,6 +33,8 @@ export function unframe(
 ): Framed | null {
   const header = headers.findLast(([name]) => name === schemaHeaders[part])?.[1];
   const framed = splitId(header ?? bytes);
+  // Every small 64-bit number begins so. Only readers that expect a schema take it for an imported id.
+  if (framed?.id === 0) return null;
   return header && framed
     ? { id: framed.id, payload: Buffer.concat([framed.payload, bytes]) }
     : framed;
@@ -70,7 +72,7 @@ export const schemaPath = (id: SchemaId): string =>
 export function splitId(bytes: Uint8Array): Framed | null {
   if (bytes[0] === 0 && bytes.length >= schemaPrefixBytes) {
     const id = int32At(bytes, 1);
-    return id > 0 ? { id, payload: bytes.subarray(schemaPrefixBytes) } : null;
+    return id >= 0 ? { id, payload: bytes.subarray(schemaPrefixBytes) } : null;
   }
   if (bytes[0] !== 1 || bytes.length < 17) return null;
   return { id: uuidText(bytes.subarray(1, 17)), payload: bytes.subarray(17) };

@@ -3,6 +3,7 @@
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import { connect } from "../../edge/client/client.ts";
 import { Pipeline, wireOf } from "../../src/connect/runtime/pipeline.ts";
+import { unframe } from "../../src/records/schema-id.ts";
 import { RecordCodec } from "../../src/sql/plan/records.ts";
 import type { Stored } from "../../src/sql/plan/storage.ts";
 import { Sandbox } from "../../src/sql/sandbox.ts";
@@ -92,4 +93,23 @@ test("the REST Proxy drops the header of the part that it encodes", async () => 
   expect(await answer.json()).toMatchObject({ error_code: 200 });
   const { records } = await (await client.fetch("/v1/topics/proxied/records?decode=true")).json();
   expect(records).toMatchObject([{ keyJson: "k", valueJson: { n: 7 } }]);
+});
+
+test("an imported id of 0 counts only where a schema is expected", async () => {
+  await client.fetch("/compat/registry/mode/zero-value", {
+    method: "PUT",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ mode: "IMPORT" }),
+  });
+  await registry("/subjects/zero-value/versions", { schema: '"int"', id: 0, version: 1 });
+  const record = { key: null, value: Uint8Array.of(0, 0, 0, 0, 0, 14), headers: [], timestamp: 0 };
+  const pipeline = await Pipeline.open({ "value.converter": "AvroConverter" }, { client });
+  expect(await pipeline.decode(record, { topic: "in", origin: place })).toMatchObject({ value: 7 });
+  const sandbox = new Sandbox();
+  await sandbox.run(`CREATE STREAM s (n INT)
+    WITH (kafka_topic='zero', partitions=1, value_format='AVRO', wrap_single_value=false)`);
+  const codec = new RecordCodec(sandbox.catalogue.sources.get("S") as Stored);
+  await codec.prepareToRead([record], registry);
+  expect(codec.decode(record).value).toEqual([7]);
+  expect(unframe("value", record.value, [])).toBeNull();
 });
