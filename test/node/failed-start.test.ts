@@ -12,7 +12,7 @@ test("a member whose doors do not open stops asking whether its keys are up to d
   const dir = mkdtempSync(join(tmpdir(), "rivulet-failed-start-"));
   using _folder = { [Symbol.dispose]: () => rmSync(dir, { recursive: true, force: true }) };
   using closed = spyOn(Freshness.prototype, "close");
-  const http = { host: "127.0.0.1", port: 0, loopback: true };
+  const http = { host: "127.0.0.1", port: await sparePort(), loopback: true };
   const listen = { ...http, port: await sparePort() };
   const unset = { advertisePeer: null, advertiseHttp: null, region: null, secret: null, tls: null };
   const taken = new Error("The port is taken");

@@ -79,6 +79,7 @@ test("a member whose Kafka port is taken during its start tells the cluster the 
   const node = await startNode({
     ...inMemory(),
     storage: { dir },
+    http: { ...listen, port: await sparePort() },
     peer: { listen, join: [], ...unset },
     kafka: { listen: { host, port: usual }, advertise: null, isMovable: true },
     // The HTTP port is bound after the Kafka port was chosen, and before that is bound.

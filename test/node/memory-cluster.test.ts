@@ -1,15 +1,13 @@
 // Three whole nodes in this process, on disks and a network in memory.
 
 import { expect, test } from "bun:test";
-import { parseAddress } from "../../src/address.ts";
 import { createMemoryStore } from "../../src/journal/memory-store.ts";
 import { MemoryMeeting } from "../../src/node/memory-peers.ts";
 import { startNode, type RunningNode } from "../../src/node/node.ts";
+import { sparePort } from "../../src/testing/spare-port.ts";
 import { MemoryNetwork } from "../../src/transport/memory-network.ts";
 import { systemWorld } from "../../src/world.ts";
 import { json, until, untilThreeVoters } from "./cluster-processes.ts";
-
-const http = parseAddress("127.0.0.1:0")!;
 
 class MemoryNodes implements AsyncDisposable {
   readonly network = new MemoryNetwork(systemWorld);
@@ -20,7 +18,7 @@ class MemoryNodes implements AsyncDisposable {
     const place = this.nodes.length + 1;
     const node = await startNode({
       storage: { memory: createMemoryStore() },
-      http,
+      http: { host: "127.0.0.1", port: await sparePort(), loopback: true },
       peer: this.#meeting.place(place, this.nodes[0]?.url),
       network: this.#meeting.at(place),
       version: "0.1.0",

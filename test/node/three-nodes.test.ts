@@ -339,8 +339,9 @@ describe.concurrent("what must not join does not", () => {
     await Bun.write(cluster.folder("secret"), "0123456789abcdef");
     const secret = ["--cluster-secret-file", cluster.folder("secret")];
     const first = await cluster.add(...secret);
+    const http = ["--http", `127.0.0.1:${await sparePort()}`];
     const start = (data: string, ...args: readonly string[]) =>
-      run("start", "--data", cluster.folder(data), "--http", "127.0.0.1:0", ...args);
+      run("start", "--data", cluster.folder(data), ...http, ...args);
     const peer = ["--peer", `127.0.0.1:${await sparePort()}`];
 
     const stranger = await start("stranger", ...peer, "--join", first.url);
