@@ -11,7 +11,7 @@
 // byte for byte. Every step rejects with a Fault. Left to others: when (broker/tier-rounds.ts).
 
 import { joinBytes } from "../bytes/join.ts";
-import { Fault, faultOf, granted } from "../errors.ts";
+import { Fault, faultOf, granted, isDamaged } from "../errors.ts";
 import type { Journal, LogStart } from "../journal/journal.ts";
 import type { Levels } from "../levels.ts";
 import type { Keep, Partition } from "../partition/partition.ts";
@@ -155,14 +155,14 @@ export class PartitionTiering {
     const leaving = this.#objects.filter(
       (one) => one.nextOffset > replica.logStart.offset && one.firstOffset < point.offset,
     );
-    const left = leaving.splice(evictedObjectsMax).at(0);
-    const start = left ? await this.#partition.localStartAt(left.firstOffset) : point;
-    for (const object of leaving) await buckets.verify(logId, object);
+    const start = (await this.#firstStartAmong(leaving.slice(evictedObjectsMax))) ?? point;
+    for (const object of leaving)
+      if (object.firstOffset < start.offset) await buckets.verify(logId, object);
     this.#checkTerm();
     const keptFrom = this.#partition.bounds().logStartOffset;
     const mark = this.#marks && { keptFrom };
     granted(await replica.advanceLogStart({ ...start, ...mark }));
-    return left !== undefined;
+    return start !== point;
   }
 
   /** The log starts at its local start from now on. */
@@ -295,6 +295,17 @@ export class PartitionTiering {
     const isFurther =
       old !== undefined && old.nextOffset > (start ?? partition.replica.logStart).offset;
     return isFurther ? await partition.localStartAt(old.nextOffset) : start;
+  }
+
+  /** Not where the disk's copy is damaged: every step would fail there, and only an eviction ends that damage. */
+  async #firstStartAmong(objects: readonly TierObject[]): Promise<LogStart | null> {
+    for (const { firstOffset } of objects)
+      try {
+        return await this.#partition.localStartAt(firstOffset);
+      } catch (thrown) {
+        if (!isDamaged(thrown)) throw thrown;
+      }
+    return null;
   }
 
   /** Copies of an object's worth of batches, in blocks. A committed read, so no open transaction is tiered. */
