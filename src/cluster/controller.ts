@@ -75,6 +75,8 @@ export interface ControllerAccess extends ClusterAccess {
 }
 
 export class Controller implements StateMachine {
+  /** What this node's program can do, and what its cluster writes. */
+  readonly levels: Levels;
   #state = new ClusterState();
   /** The state of a replica that began anew, until it is as new as the cluster's: nobody sees topics go and come back. */
   #coming: ClusterState | null = null;
@@ -96,7 +98,6 @@ export class Controller implements StateMachine {
   #recovering = false;
   /** Why this program cannot follow the cluster's metadata any more; null: it can. */
   #misfit: Fault | null = null;
-  readonly #levels: Levels;
   #hasCaughtUp = false;
   #renewing = false;
   #wanted = new WantedIncarnation();
@@ -105,7 +106,7 @@ export class Controller implements StateMachine {
 
   private constructor(host: ReplicaHost, listener: ChangeListener) {
     this.#host = host;
-    this.#levels = host.levels;
+    this.levels = host.levels;
     this.#listeners.add(listener);
   }
 
@@ -156,11 +157,6 @@ export class Controller implements StateMachine {
   /** Why this program cannot follow the cluster any more, for a person: it knows the metadata up to there. null: it can. */
   get misfit(): string | null {
     return this.#misfit?.message ?? null;
-  }
-
-  /** What this node's program can do, and what its cluster writes. */
-  get levels(): Levels {
-    return this.#levels;
   }
 
   /** Term of the newest committed entry. */
@@ -276,7 +272,7 @@ export class Controller implements StateMachine {
     const { kind } = command;
     const doubt = kind === "createTopic" || kind === "joinNode" ? this.#access?.doubt : undefined;
     const refusal =
-      levelRefusal(command, this.#levels) ?? (doubt === undefined ? null : await doubt());
+      levelRefusal(command, this.levels) ?? (doubt === undefined ? null : await doubt());
     if (refusal !== null) return refusal;
     if (this.#route !== null && !this.alone) return await this.#route.submit(command);
     return (await this.#submitHere(command)).applied;
@@ -324,7 +320,7 @@ export class Controller implements StateMachine {
   }
 
   snapshot(): Iterable<Uint8Array> {
-    return partsOf(encodeState(this.#coming ?? this.#state, this.#levels.program));
+    return partsOf(encodeState(this.#coming ?? this.#state, this.levels.program));
   }
 
   cutLog(): void {
@@ -357,7 +353,7 @@ export class Controller implements StateMachine {
     this.#access = access;
     this.#wanted = access.wantedIncarnation ?? this.#wanted;
     this.#route = new ControllerRoute(access, {
-      levels: this.#levels,
+      levels: this.levels,
       replica: () => this.replica,
       nodes: () => [...this.#state.nodes.keys(), ...(access.peerIds?.() ?? [])],
       propose: (command) => this.#submitHere(command),
@@ -417,7 +413,7 @@ export class Controller implements StateMachine {
   #become(state: ClusterState): void {
     const before = this.#state;
     this.#state = state;
-    this.#levels.follow(state.level);
+    this.levels.follow(state.level);
     // At the start nobody has seen the former state. Who caches rights is told all the same.
     if (before.nodes.size === 0) this.#tell({ kind: "security" });
     else for (const change of changesBetween(before, state)) this.#tell(change);
@@ -496,10 +492,10 @@ export class Controller implements StateMachine {
       const replica = this.replica;
       const term = replica.ready ? replica.role.term : await replica.lead();
       // A leader may know of a lower level than who asked it: it has yet to apply the rise.
-      const refusal = levelRefusal(command, this.#levels) ?? this.#recent.refuseRevival(command);
+      const refusal = levelRefusal(command, this.levels) ?? this.#recent.refuseRevival(command);
       if (refusal !== null) return { applied: refusal, index: 0 };
       const of = { state: this.#state, voters: replica.members.voters };
-      const propose = () => this.#propose(replica, term, encodeCommand(command, this.#levels));
+      const propose = () => this.#propose(replica, term, encodeCommand(command, this.levels));
       const inTurn = () => this.#configTurns.next(command, this.#state, propose);
       const outcome = await this.#successions.next(command, of, inTurn);
       return "ok" in outcome ? { applied: outcome, index: 0 } : outcome;
@@ -536,7 +532,7 @@ export class Controller implements StateMachine {
 
   #applyOne(entry: LogEntry, meta: Uint8Array): void {
     const state = this.#coming ?? this.#state;
-    const applied = state.apply(decodeCommand(meta, this.#levels), entry.time);
+    const applied = state.apply(decodeCommand(meta, this.levels), entry.time);
     this.#appliedSinceSnapshot += 1;
     if (applied.ok && this.#coming === null) {
       if (applied.change.kind === "level") this.#followLevel();
@@ -552,8 +548,8 @@ export class Controller implements StateMachine {
   #followLevel(): void {
     const { level, clusterId } = this.#state;
     if (clusterId === null) return;
-    this.#levels.follow(level);
-    const why = misfit(this.#levels.range, level);
+    this.levels.follow(level);
+    const why = misfit(this.levels.range, level);
     if (why !== null)
       this.#misfit = new Fault("unsupported_version", `Cannot follow the cluster: ${why}`);
   }
@@ -561,7 +557,7 @@ export class Controller implements StateMachine {
   /** A snapshot of a level that this program cannot do leaves the state as it is. */
   #decode(snapshot: Uint8Array): ClusterState {
     try {
-      return decodeState(snapshot, this.#levels.program);
+      return decodeState(snapshot, this.levels.program);
     } catch (fault) {
       if (!(fault instanceof Fault)) throw fault;
       this.#misfit = fault;
@@ -576,7 +572,7 @@ export class Controller implements StateMachine {
     this.#cutting = true;
     this.#appliedSinceSnapshot = 0;
     try {
-      const state = this.#copy && this.alone && encodeState(this.#state, this.#levels.program);
+      const state = this.#copy && this.alone && encodeState(this.#state, this.levels.program);
       // apply() must return before the replica is asked for more.
       await Promise.resolve();
       if (this.#replica?.ready !== true) return;

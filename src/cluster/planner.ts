@@ -130,7 +130,8 @@ export class Planner {
     const { state } = controller;
     const leader = controller.replica.identity.nodeId;
     const nodes = [...state.nodes.values()];
-    const { silent, down, unfit, full } = this.#view();
+    const seen = this.#view();
+    const { silent, down, unfit } = seen;
     const verdict = this.#absences.observe(nodes, silent.union(unfit), world.monotonic());
     if (verdict !== null) return verdict;
     const voting = new Set(idsOf(controller.replica.members.voters));
@@ -143,15 +144,7 @@ export class Planner {
     });
     if (voters !== null)
       return { kind: "setControllerVoters", voters, expected: state.controllerVoters };
-    const view = {
-      silent,
-      down,
-      unfit,
-      tripMs,
-      full,
-      demand: reads?.demand,
-      room: this.#copies.room(state, silent),
-    };
+    const view = { ...seen, tripMs, demand: reads?.demand, room: this.#copies.room(state, silent) };
     const [moves] = reassignments(state, this.#copies.movesLeft(state, silent), view);
     if (moves !== undefined) return { kind: "assignReplicas", ...moves };
     const nodeId = this.#emptied(state);

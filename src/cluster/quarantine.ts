@@ -32,7 +32,7 @@ import { raftIdOf, replicaOf, type ReplicaIdentity } from "../consensus/identity
 import { hasLostVote } from "../consensus/recollection.ts";
 import { isSilenced } from "../consensus/replica-faults.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
-import { Fault } from "../errors.ts";
+import { Fault, granted } from "../errors.ts";
 import type { ReplicaState } from "../journal/journal.ts";
 import { term } from "../quantities.ts";
 import type { Timer } from "../world.ts";
@@ -420,8 +420,7 @@ export class Quarantine {
     const place = placeOf(logId)!;
     const topic = controller.state.topicById(place.topicId);
     if (!includes(mayStay(topic, place.partition), replica)) return;
-    const outcome = await controller.submit({ kind: "replaceReplica", ...place, replica });
-    if (!outcome.ok) throw new Fault(outcome.code, outcome.detail);
+    granted(await controller.submit({ kind: "replaceReplica", ...place, replica }));
   }
 
   #candidate(logId: string): Candidate | null {

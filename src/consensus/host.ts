@@ -474,13 +474,9 @@ export class Host implements ReplicaHost {
       readonly clock: AgreedClock;
     },
   ): NodeLiveness<HostedReplica> {
-    const { nodeId, world, journal, transport, clock } = options;
     return new NodeLiveness({
-      nodeId,
-      world,
-      transport,
-      clock,
-      health: () => journal.health(),
+      ...options,
+      health: () => options.journal.health(),
       find: (logId, raftId) => this.#addressee(logId, raftId),
       open: (logId) => this.replica(logId),
       all: () => this.#replicas.values(),

@@ -106,11 +106,9 @@ export class LogStarts {
 
   /** Brings the journal up to the newest applied start. Called after each apply; cost when there is nothing: O(1). */
   applyLogStart(): void {
-    if (this.#cutting || !this.#behind()) {
-      if (!this.#cutting && this.#waiters.length > 0) this.#answer({ ok: true });
-      return;
-    }
-    void this.#cut();
+    if (this.#cutting) return;
+    if (this.#behind()) void this.#cut();
+    else if (this.#waiters.length > 0) this.#answer({ ok: true });
   }
 
   /** The replica lost its tail or ended: the outcome of pending requests is not known. */
