@@ -104,17 +104,16 @@ export class Consumer {
     return await (await instancesOf(this.http)).put({ ...before, ...changes }, before.revision);
   }
 
-  /** Resolves with what was stored. `decide` is called again if another request came first. */
+  /** `decide` is called again if another request came first. */
   async change(decide: (instance: Instance) => Partial<Instance> | Promise<Partial<Instance>>) {
     for (;;) {
       const before = await this.get();
-      const after = await this.replace(before, await decide(before));
-      if (after !== undefined) return after;
+      if ((await this.replace(before, await decide(before))) !== undefined) return;
     }
   }
 
-  /** Of a member in its epoch. Anybody else may commit while the group has no members. */
-  async commit({ epoch }: Standing, offsets: readonly PlacedOffset[]): Promise<void> {
+  /** Of a member in its epoch. Anybody else may commit while the group has no members. `signal`: as forCaller()'s. */
+  async commit({ epoch }: Standing, offsets: readonly PlacedOffset[], signal?: AbortSignal) {
     if (offsets.length === 0) return;
     const { http } = this;
     const topics = byTopic(offsets, ({ partition, offset, metadata = "" }) => {
@@ -123,9 +122,8 @@ export class Consumer {
     granted(http.forbiddenTopics("read", new Set(topics.map(({ topic }) => topic))));
     const who = { memberId: epoch > 0 ? this.#memberId : "", generation: epoch > 0 ? epoch : -1 };
     const request = { groupId: http.group, ...who, instanceId: null, knowsEpochs: true, topics };
-    const answer = await forCaller(http, () =>
-      askGroup(http, { kind: "commitOffsets", ...request }),
-    );
+    const ask = () => askGroup(http, { kind: "commitOffsets", ...request });
+    const answer = await forCaller(http, ask, signal);
     if (!answer.ok && epoch > 0 && fenced(answer, []) !== answer) {
       const detail = `Cannot commit: the instance has lost partitions to others (${answer.detail}); read on`;
       throw new Fault("fenced_member_epoch", detail);
@@ -135,27 +133,32 @@ export class Consumer {
   }
 
   /** All that it has read. */
-  async commitPositions(standing: Standing): Promise<void> {
+  async commitPositions(standing: Standing, signal?: AbortSignal): Promise<void> {
     const offsets = standing.held.map((one) => ({ ...one, offset: one.next }));
-    await this.commit(standing, offsets);
+    await this.commit(standing, offsets, signal);
   }
 
-  /** A slow commit goes on unawaited: else the next request would take records for undelivered. */
-  async autoCommit(instance: Instance, standing: Standing): Promise<void> {
-    const over = this.#commitIfAuto(instance, standing).then(() => true);
-    if (await within(this.http.services.world, handOutMsMax / 2, over)) return;
-    // It may land behind the commit of a later position.
-    const mend = async () => {
-      const now = await this.get();
-      if (now.token !== this.tokenOf(standing))
-        await this.#commitIfAuto(now, await this.standingOf(now));
-    };
-    void over.then(mend).catch(refusalOf);
+  /** replace() for new positions, with their auto commit. */
+  async move(before: StoredInstance, standing: Standing) {
+    const isHandingOut = before.settings.autoCommit && standing.held.length > 0;
+    const token = this.tokenOf(standing);
+    const after = await this.replace(before, { token, isHandingOut, isCommitDue: isHandingOut });
+    return after?.isHandingOut ? ((await this.settle(after, standing)) ?? after) : after;
+  }
+
+  /** Ends `isHandingOut`, behind the auto commit. A slow one is given up: else it could land behind that of the next request. */
+  async settle(instance: StoredInstance, standing: Standing) {
+    const patience = new AbortController();
+    const over = this.#autoCommit(instance, standing, patience.signal).then(() => true);
+    const isCommitDue = !(await within(this.http.services.world, handOutMsMax / 2, over));
+    patience.abort();
+    const token = this.tokenOf(standing);
+    return await this.replace(instance, { token, isHandingOut: false, isCommitDue });
   }
 
   /** As with Kafka's consumer nobody hears of a failure: the next commit covers these positions too. */
-  async #commitIfAuto({ settings }: Instance, standing: Standing): Promise<void> {
-    if (settings.autoCommit) await this.commitPositions(standing).catch(refusalOf);
+  async #autoCommit({ settings }: Instance, standing: Standing, signal?: AbortSignal) {
+    if (settings.autoCommit) await this.commitPositions(standing, signal).catch(refusalOf);
   }
 
   /** Its partitions go to the others at once. */
@@ -223,7 +226,7 @@ export class Consumer {
 
   async #close(instance: Instance): Promise<void> {
     const standing = await this.standingOf(instance);
-    await this.#commitIfAuto(instance, standing);
+    await this.#autoCommit(instance, standing);
     await this.#leave(standing);
   }
 
