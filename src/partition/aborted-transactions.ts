@@ -9,7 +9,12 @@ import { countWhile } from "../binary-search.ts";
 import { int64At } from "../bytes/big-endian.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { baseOffsetAt, field } from "../records/batch-layout.ts";
-import { isTransactionData, type MarkerType } from "../records/control-batch.ts";
+import {
+  isControlAt,
+  isTransactionData,
+  markerAt,
+  type MarkerType,
+} from "../records/control-batch.ts";
 import { endedAtLoss, type EndedAtLoss, type SettledDoubt } from "../records/loss-batch.ts";
 
 export interface AbortedTransaction {
@@ -100,7 +105,10 @@ export class AbortedTransactions {
 
   /** The one to which the batch's records belong; null: they were not aborted. Cost: a binary search. */
   of(batch: Uint8Array): AbortedTransaction | null {
-    if (!isTransactionData(batch)) return null;
+    return isTransactionData(batch) ? this.#around(batch) : null;
+  }
+
+  #around(batch: Uint8Array): AbortedTransaction | null {
     const own = this.#byProducer.get(int64At(batch, field.producerId));
     if (own === undefined) return null;
     const offset = baseOffsetAt(batch, 0);
@@ -108,11 +116,18 @@ export class AbortedTransactions {
     return at < own.length && own[at].firstOffset <= offset ? own[at] : null;
   }
 
-  /** Those that have records among the batches. No other is listed: a client that is told of one drops all that its producer
+  /** Those that have records among the batches, or began before them and have their marker there: librdkafka before 1.7 takes
+   *  one off the list for every abort marker. No other is listed: a client that is told of one drops all that its producer
    *  writes until it meets the marker, which compaction may have removed with the records. In the order of the batches, not
    *  of first offsets: kafkajs takes only one off the list for each record. */
   among(batches: readonly Uint8Array[]): readonly AbortedTransaction[] {
-    return [...new Set(batches.flatMap((batch) => this.of(batch) ?? []))];
+    const listed = batches.flatMap((batch) => {
+      if (!isControlAt(batch, 0)) return this.of(batch) ?? [];
+      const ended = this.#around(batch);
+      const beganBefore = ended !== null && ended.firstOffset < baseOffsetAt(batches[0], 0);
+      return beganBefore && markerAt(batch, 0).type === "abort" ? ended : [];
+    });
+    return [...new Set(listed)];
   }
 }
 

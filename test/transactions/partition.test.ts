@@ -93,7 +93,7 @@ test("a batch without a verification names the transaction that is open, also be
   expect(decodeDataMeta(entry).batchSerials).toEqual(new Map([[3, 5]]));
 });
 
-test("an abort is listed with its records, and not behind its marker", async () => {
+test("an abort is listed with its records or its marker, and not behind its marker", async () => {
   const log = await ledLog();
   await log.codes(
     log.write("a", 0, 1),
@@ -102,9 +102,9 @@ test("an abort is listed with its records, and not behind its marker", async () 
     log.write("c", 2, 2),
     log.end("commit", 2),
   );
-  expect((await log.fetch(1)).aborted).toEqual([
-    { producerId: 7, firstOffset: 0, markerOffset: 2 },
-  ]);
+  const listed = [{ producerId: 7, firstOffset: 0, markerOffset: 2 }];
+  expect((await log.fetch(1)).aborted).toEqual(listed);
+  expect((await log.fetch(2)).aborted).toEqual(listed);
   expect((await log.fetch(3)).aborted).toEqual([]);
 });
 
