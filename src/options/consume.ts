@@ -32,6 +32,6 @@ export const consumeOptions = {
   where: text(
     "where",
     "FILTER",
-    "Only records that match, chosen at the node: text, field:value, field>number, key:prefix*, -term",
+    "Only records that match, chosen at the node: text, field:value, field>number, key:prefix*, -term. Fields under a schema need --decode",
   ),
 } as const satisfies Record<string, Row>;
