@@ -6,7 +6,7 @@
 // Protobuf's payload starts with the place of its message in the schema.
 
 import { Buffer } from "node:buffer";
-import { int32At } from "../bytes/big-endian.ts";
+import { int32At, putInt32 } from "../bytes/big-endian.ts";
 import type { RecordHeader } from "./batch-builder.ts";
 import { uuidText } from "../bytes/uuid-text.ts";
 
@@ -25,7 +25,15 @@ export interface Framed {
   readonly payload: Uint8Array;
 }
 
-/** null: the record names no schema for this part. */
+/** A copy of the payload, behind the id. */
+export function frame(id: number, payload: Uint8Array): Uint8Array {
+  const bytes = new Uint8Array(schemaPrefixBytes + payload.length);
+  putInt32(bytes, 1, id);
+  bytes.set(payload, schemaPrefixBytes);
+  return bytes;
+}
+
+/** null: the record names no schema for this part, or has a header that is no id: validation must not pass that on to others' readers. */
 export function unframe(
   part: RecordPart,
   bytes: Uint8Array,
@@ -44,7 +52,7 @@ export function unframe(
 type Payload = string | Uint8Array | null;
 type Header = readonly [name: string, value: Payload];
 
-/** The payload as it would be had its writer not put the id into a header. */
+/** The payload as it would be had its writer not put the id into a header. One that is no id is passed over. */
 export function withIdInFront(
   part: RecordPart,
   payload: Payload,
@@ -67,6 +75,8 @@ export function withoutIds<H extends Header>(
 /** In the registry's REST API. */
 export const schemaPath = (id: SchemaId): string =>
   `/schemas/${typeof id === "number" ? "ids" : "guids"}/${id}`;
+
+export const subjectPath = (subject: string): string => `/subjects/${encodeURIComponent(subject)}`;
 
 /** null: there is no id in front. */
 export function splitId(bytes: Uint8Array): Framed | null {

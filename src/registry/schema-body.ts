@@ -1,5 +1,6 @@
 // A schema as the registry's REST API tells it, for those who ask there: connectors, apps and SQL.
 
+import { schemaPath, subjectPath, type SchemaId } from "../records/schema-id.ts";
 import type { Content } from "./content.ts";
 import type { SchemaSource, SchemaType } from "./format.ts";
 import { contextOf, qualify } from "./subject-names.ts";
@@ -12,10 +13,13 @@ export interface SchemaBody extends Pick<Content, "schema" | "references"> {
 /** A version or a schema, as the registry answers. */
 export type Stored = SchemaBody & { readonly id: number };
 
-/** What sourceOf() (references.ts) gives within the registry. `ask`: a GET there, called once for each name that is referred to. */
+/** A GET at the registry. */
+type Ask = (path: string) => Promise<unknown>;
+
+/** What sourceOf() (references.ts) gives within the registry. It asks once for each name that is referred to. */
 export async function fetchSource(
   body: SchemaBody & { readonly subject?: string },
-  ask: (path: string) => Promise<unknown>,
+  ask: Ask,
 ): Promise<SchemaSource> {
   const references: { name: string; text: string }[] = [];
   const names = new Set<string>();
@@ -25,7 +29,7 @@ export async function fetchSource(
       names.add(name);
       const qualified = qualify(subject, context);
       // An alias would lead to other texts than the registry has checked, and past its bounds on references.
-      const path = `/subjects/${encodeURIComponent(qualified)}/versions/${version}?deleted=true&ignoreAlias=true`;
+      const path = `${subjectPath(qualified)}/versions/${version}?deleted=true&ignoreAlias=true`;
       const target = (await ask(path)) as SchemaBody;
       await visit(target, contextOf(qualified));
       references.push({ name, text: target.schema });
@@ -35,14 +39,23 @@ export async function fetchSource(
   return { type: body.schemaType ?? "AVRO", text: body.schema, references };
 }
 
-/** What makes sources hold each text once: any number of small schemas may refer to the same megabytes. */
-export function textSharer(): (source: SchemaSource) => SchemaSource {
+/** For catch(): undefined where the registry has no such thing. */
+export function unlessAbsent(error: unknown): undefined {
+  if ((error as { status?: unknown } | null)?.status === 404) return undefined;
+  throw error;
+}
+
+/** What fetches the schemas that records name. undefined: the id or a reference is unknown, which spoils those records alone. */
+export function sourceFetcher(): (id: SchemaId, ask: Ask) => Promise<SchemaSource | undefined> {
+  // Each text once: any number of small schemas may refer to the same megabytes.
   const texts = new Map<string, string>();
-  return (source) => {
+  const fetched = async (id: SchemaId, ask: Ask) => {
+    const source = await fetchSource((await ask(schemaPath(id))) as SchemaBody, ask);
     const references = source.references.map(({ name, text }) => {
       if (!texts.has(text)) texts.set(text, text);
       return { name, text: texts.get(text)! };
     });
     return { ...source, references };
   };
+  return (id, ask) => fetched(id, ask).catch(unlessAbsent);
 }

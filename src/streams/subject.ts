@@ -4,10 +4,10 @@
 // written by the subject's version as it is when the app starts. The codecs are loaded when the first schema is.
 
 import type { Registry } from "../dataflow/ports.ts";
-import { schemaPath, schemaPrefixBytes, splitId, type SchemaId } from "../records/schema-id.ts";
+import { frame, splitId, subjectPath, type SchemaId } from "../records/schema-id.ts";
 import type { Codec } from "../registry/codec.ts";
 import type { SchemaSource, SchemaType } from "../registry/format.ts";
-import { fetchSource, textSharer, type Stored } from "../registry/schema-body.ts";
+import { fetchSource, sourceFetcher, type Stored } from "../registry/schema-body.ts";
 import { decodeWithOrigin, encodeByOrigin, type Registered } from "./origins.ts";
 import { bytesOf, json, type Serde } from "./serde.ts";
 
@@ -24,11 +24,7 @@ export function subject<T = unknown>(name: string, { version }: SubjectOptions =
   return {
     encode(value) {
       if (standIn !== undefined) return standIn.encode(value);
-      const payload = encodeByOrigin(writer!, value);
-      const framed = new Uint8Array(schemaPrefixBytes + payload.length);
-      new DataView(framed.buffer).setInt32(1, writer!.id);
-      framed.set(payload, schemaPrefixBytes);
-      return framed;
+      return frame(writer!.id, encodeByOrigin(writer!, value));
     },
     decode(payload) {
       const framed = splitId(bytesOf(payload));
@@ -48,15 +44,15 @@ export function subject<T = unknown>(name: string, { version }: SubjectOptions =
       },
       async prepareToWrite(registry) {
         standIn = undefined;
-        const stored = (await registry(`${pathOf(name)}/${version ?? "latest"}`)) as Stored;
-        writer = { id: stored.id, codec: await codecOf(stored, registry) };
+        const path = `${subjectPath(name)}/versions/${version ?? "latest"}`;
+        const stored = (await registry(path)) as Stored;
+        const source = await fetchSource(stored, registry);
+        writer = { id: stored.id, codec: (await makers[source.type]())(source) };
       },
       doWithout: () => void (standIn = json<T>()),
     },
   };
 }
-
-const pathOf = (subject: string): string => `/subjects/${encodeURIComponent(subject)}/versions`;
 
 const heldMax = 16;
 
@@ -67,20 +63,16 @@ const heldMax = 16;
 class Readers {
   readonly #known = new Map<SchemaId, { make(): Codec; made: WeakRef<Registered> }>();
   readonly #held: Registered[] = [];
-  readonly #sharingTexts = textSharer();
+  readonly #fetch = sourceFetcher();
 
-  /** An id that the registry does not know is the record's fault, and must not hold up the records around it. It may be given later. */
+  /** An unknown id is not kept: it may be given later. */
   async learn(id: SchemaId, registry: Registry): Promise<void> {
     if (this.#known.has(id)) return;
-    try {
-      const stored = (await registry(schemaPath(id))) as Stored;
-      const source = this.#sharingTexts(await fetchSource(stored, registry));
-      const maker = await makers[source.type]();
-      const make = () => maker(source);
-      this.#known.set(id, { make, made: this.#hold({ id, codec: make() }) });
-    } catch (cause) {
-      if ((cause as { status?: number }).status !== 404) throw cause;
-    }
+    const source = await this.#fetch(id, registry);
+    if (source === undefined) return;
+    const maker = await makers[source.type]();
+    const make = () => maker(source);
+    this.#known.set(id, { make, made: this.#hold({ id, codec: make() }) });
   }
 
   get(id: SchemaId): Registered | undefined {
@@ -100,8 +92,3 @@ const makers: Record<SchemaType, () => Promise<(source: SchemaSource) => Codec>>
   JSON: async () => (await import("../registry/json-schema/codec.ts")).jsonCodec,
   PROTOBUF: async () => (await import("../registry/protobuf/codec.ts")).protobufCodec,
 };
-
-async function codecOf(stored: Stored, registry: Registry): Promise<Codec> {
-  const source = await fetchSource(stored, registry);
-  return (await makers[source.type]())(source);
-}

@@ -5,7 +5,14 @@
 // Promise: the registry is asked once for each schema and subject. What it refuses is a DataError; when it cannot be
 // reached, the error is an ordinary one. Left to others: each format's mapping to Connect's schemas.
 
-import { schemaPath, splitId, withIdInFront, type SchemaId } from "../../records/schema-id.ts";
+import {
+  frame,
+  schemaPath,
+  splitId,
+  subjectPath,
+  withIdInFront,
+  type SchemaId,
+} from "../../records/schema-id.ts";
 import { Mismatch, type Codec } from "../../registry/codec.ts";
 import { InvalidSchema, type SchemaSource, type SchemaType } from "../../registry/format.ts";
 import { fetchSource, type Stored } from "../../registry/schema-body.ts";
@@ -116,13 +123,7 @@ function subjectOf(topic: string, schema: Schema | undefined, { side, settings }
   return strategy === "RecordName" ? schema.name : `${topic}-${schema.name}`;
 }
 
-function framed({ id, codec }: Registered, json: string): Uint8Array {
-  const payload = codec.encode(json);
-  const bytes = new Uint8Array(5 + payload.length);
-  new DataView(bytes.buffer).setInt32(1, id);
-  bytes.set(payload, 5);
-  return bytes;
-}
+const framed = ({ id, codec }: Registered, json: string) => frame(id, codec.encode(json));
 
 function keep<K, V>(cache: Map<K, V>, key: K, value: V): V {
   if (cache.size >= cachedMax) cache.delete(cache.keys().next().value!);
@@ -144,14 +145,16 @@ class RegistrySchemas {
     const { type } = this.#format;
     const codec = this.#codecOf({ type, text, references: [] }, "new");
     const verb = settings["auto.register.schemas"] ? "/versions" : "";
-    const path = `${pathOf(subject)}${verb}?normalize=${settings["normalize.schemas"]}`;
+    const path = `${subjectPath(subject)}${verb}?normalize=${settings["normalize.schemas"]}`;
     const { id } = await this.#ask(path, { schemaType: type, schema: text });
     return { id, codec };
   }
 
   async fixed(subject: string): Promise<Registered> {
     const id = this.#options.settings["use.schema.id"];
-    const stored = await this.#ask(id < 0 ? `${pathOf(subject)}/versions/latest` : schemaPath(id));
+    const stored = await this.#ask(
+      id < 0 ? `${subjectPath(subject)}/versions/latest` : schemaPath(id),
+    );
     return { id: id < 0 ? stored.id : id, codec: this.#codecOf(await this.#sourceOf(stored)) };
   }
 
@@ -199,5 +202,3 @@ function decoded(codec: Codec, payload: Uint8Array): string {
     throw new Mismatch(`does not fit its schema (${(thrown as Error).message})`);
   }
 }
-
-const pathOf = (subject: string): string => `/subjects/${encodeURIComponent(subject)}`;

@@ -7,7 +7,7 @@
 import { Buffer } from "node:buffer";
 import { parseAnyNames } from "../../bytes/numeric-names.ts";
 import { messageOf } from "../../errors.ts";
-import { splitId, type SchemaId } from "../../records/schema-id.ts";
+import { frame, splitId, type SchemaId } from "../../records/schema-id.ts";
 import { Mismatch } from "../../registry/codec.ts";
 import { parseExact } from "../../registry/exact-json.ts";
 import { InvalidSchema, type SchemaSource } from "../../registry/format.ts";
@@ -56,7 +56,7 @@ export interface FormatSpec {
 /** What is known of the registry. `idOf` is asked when the first row is written. */
 export interface Schemas {
   sourceOf(id: SchemaId): SchemaSource | undefined;
-  idOf(source: SchemaSource): number;
+  idOf(): number;
 }
 
 export interface RowFormat {
@@ -310,7 +310,7 @@ const readersMax = 100;
 function framed(spec: FormatSpec, schemas: Schemas | undefined): ValueCodec {
   const language = languages[spec.name]!;
   const readers = new Map<SchemaId, ValueCodec>();
-  let writer: { head: Buffer; codec: ValueCodec } | undefined;
+  let writer: { id: number; codec: ValueCodec } | undefined;
   return {
     read(bytes) {
       const { id, payload } =
@@ -323,15 +323,11 @@ function framed(spec: FormatSpec, schemas: Schemas | undefined): ValueCodec {
       return readers.get(id)!.read(payload);
     },
     write(value) {
-      if (writer === undefined) {
-        const [source, head] = [schemaToRegister(spec)!, Buffer.alloc(5)];
-        head.writeInt32BE(
-          spec.schema?.id ?? schemas?.idOf(source) ?? fail("invalid_value", "there is no registry"),
-          1,
-        );
-        writer = { head, codec: schemaCodec(language, source, spec) };
-      }
-      return Buffer.concat([writer.head, writer.codec.write(value)]);
+      writer ??= {
+        id: spec.schema?.id ?? schemas?.idOf() ?? fail("invalid_value", "there is no registry"),
+        codec: schemaCodec(language, schemaToRegister(spec)!, spec),
+      };
+      return frame(writer.id, writer.codec.write(value));
     },
   };
 }

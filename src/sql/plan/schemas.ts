@@ -2,9 +2,14 @@
 
 import type { Registry } from "../../dataflow/ports.ts";
 import { messageOf } from "../../errors.ts";
-import { schemaPath, splitId, type SchemaId } from "../../records/schema-id.ts";
+import { splitId, subjectPath, type SchemaId } from "../../records/schema-id.ts";
 import type { SchemaSource } from "../../registry/format.ts";
-import { fetchSource, textSharer, type SchemaBody } from "../../registry/schema-body.ts";
+import {
+  fetchSource,
+  sourceFetcher,
+  unlessAbsent,
+  type SchemaBody,
+} from "../../registry/schema-body.ts";
 import { fail } from "../errors.ts";
 
 /** To be registered: `body` is that of POST /subjects/{subject}/versions. */
@@ -32,11 +37,11 @@ export const newSchema = (subject: string, { text, type }: SchemaSource): NewSch
 /** Gives its id. Throws SqlError (invalid_format) if the subject does not take it. */
 export async function register(registry: Registry, { subject, body }: NewSchema): Promise<number> {
   try {
-    const answer = await registry(`/subjects/${encodeURIComponent(subject)}/versions`, body);
+    const answer = await registry(`${subjectPath(subject)}/versions`, body);
     return (answer as { id: number }).id;
   } catch (error) {
-    if (statusOf(error) === 409 || statusOf(error) === 422)
-      fail("invalid_format", messageOf(error));
+    const status = (error as { status?: unknown } | null)?.status;
+    if (status === 409 || status === 422) fail("invalid_format", messageOf(error));
     throw error;
   }
 }
@@ -54,18 +59,11 @@ export async function fetchSchema(
   return { id, source, body: { schema, schemaType: source.type, references } };
 }
 
-const statusOf = (error: unknown): unknown => (error as { status?: unknown } | null)?.status;
-
-function unlessAbsent(error: unknown): undefined {
-  if (statusOf(error) === 404) return undefined;
-  throw error;
-}
-
 /** What a format asks for without waiting, fetched beforehand. One for each part of a topic. */
 export class SchemaCache {
   /** None is forgotten: records of earlier pages may still wait in other partitions' queues. */
   readonly #sources = new Map<SchemaId, SchemaSource>();
-  readonly #sharingTexts = textSharer();
+  readonly #fetch = sourceFetcher();
   #writtenId: number | undefined;
 
   readonly sourceOf = (id: SchemaId): SchemaSource | undefined => this.#sources.get(id);
@@ -73,15 +71,11 @@ export class SchemaCache {
   readonly idOf = (): number =>
     this.#writtenId ?? fail("invalid_format", "The schema to write with has not been registered");
 
-  /** An id or a reference that the registry does not know spoils its records, not the query. */
   async learn(payloads: readonly (Uint8Array | null)[], registry: Registry): Promise<void> {
-    const asked = new Set<SchemaId>();
-    for (const payload of payloads) {
-      const id = payload === null ? undefined : splitId(payload)?.id;
-      if (id === undefined || this.#sources.has(id) || asked.has(id)) continue;
-      asked.add(id);
-      const found = await fetchSchema(registry, schemaPath(id)).catch(unlessAbsent);
-      if (found !== undefined) this.#sources.set(id, this.#sharingTexts(found.source));
+    for (const id of new Set(payloads.map((payload) => payload && splitId(payload)?.id))) {
+      if (id === null || id === undefined || this.#sources.has(id)) continue;
+      const source = await this.#fetch(id, registry);
+      if (source !== undefined) this.#sources.set(id, source);
     }
   }
 

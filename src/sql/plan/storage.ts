@@ -1,5 +1,6 @@
 // How a source lies in its topic: formats, schemas, timestamp and the topic itself. Shared by CREATE with and without AS.
 
+import { schemaPath, subjectPath } from "../../records/schema-id.ts";
 import {
   caseHint,
   columnsOf,
@@ -114,7 +115,7 @@ export async function schemaById(
       `${part}_SCHEMA_ID needs a format with schemas in the registry, found ${format.name}`,
     );
   const schema =
-    (await fetchSchema(registry, `/schemas/ids/${id}`)) ??
+    (await fetchSchema(registry, schemaPath(id))) ??
     fail("invalid_property", `${part}_SCHEMA_ID: the registry has no schema ${id}`);
   const columns = inferColumns(schema.source, {
     ...format,
@@ -129,7 +130,7 @@ export const latestSchema = (
   part: Part,
   { registry }: Pick<Planning, "registry">,
 ): Promise<FetchedSchema | undefined> =>
-  fetchSchema(registry, `/subjects/${encodeURIComponent(subjectOf(topic, part))}/versions/latest`);
+  fetchSchema(registry, `${subjectPath(subjectOf(topic, part))}/versions/latest`);
 
 /** One that writes by a registered schema, and has got columns since, goes on by its subject's latest. */
 export async function withGrownSchema(source: Stored, context: Planning): Promise<Stored> {

@@ -3,6 +3,7 @@
 import { RivuletError } from "../../../edge/client/client.ts";
 import { Fault } from "../../errors.ts";
 import type { TaskContext } from "../../jobs/task.ts";
+import { schemaPath, subjectPath } from "../../records/schema-id.ts";
 import { registryOf } from "../../streams/runtime/registry-calls.ts";
 import { sleep } from "../../world.ts";
 import { fail } from "../errors.ts";
@@ -52,9 +53,7 @@ export function assertSchema(
     entity: { "@type": "assert_schema", subject: subject ?? null, id: id ?? null, exists },
     async differences() {
       const path =
-        id === undefined
-          ? `/subjects/${encodeURIComponent(subject ?? "")}/versions`
-          : `/schemas/ids/${id}/subjects`;
+        id === undefined ? `${subjectPath(subject ?? "")}/versions` : `${schemaPath(id)}/subjects`;
       const found = (await registry(path)) as unknown[];
       return id === undefined || subject === undefined || found.includes(subject) ? [] : null;
     },

@@ -6,6 +6,7 @@
 
 import { unless } from "../../jobs/client-errors.ts";
 import type { TaskContext } from "../../jobs/task.ts";
+import { subjectPath } from "../../records/schema-id.ts";
 import { registryOf } from "../../streams/runtime/registry-calls.ts";
 import {
   changed,
@@ -169,10 +170,8 @@ class Runner {
     await client.admin.deleteTopic(topic, { signal }).catch(unless("unknown_topic_or_partition"));
     const sentences: string[] = [];
     for (const subject of [subjectOf(topic, "KEY"), subjectOf(topic, "VALUE")]) {
-      const answer = await client.fetch(
-        `/compat/registry/subjects/${encodeURIComponent(subject)}`,
-        { method: "DELETE", signal },
-      );
+      const path = `/compat/registry${subjectPath(subject)}`;
+      const answer = await client.fetch(path, { method: "DELETE", signal });
       const body = (await answer.json().catch(() => null)) as { message?: string } | null;
       if (!answer.ok && answer.status !== 404)
         sentences.push(
