@@ -1,6 +1,6 @@
 // Telling the client's errors apart, for what reaches the node through it: apps, SQL and connectors.
 
-import { RivuletError } from "../../edge/client/client.ts";
+import { RivuletError, type CallOptions, type Client } from "../../edge/client/client.ts";
 
 export const hasCode = (error: unknown, ...codes: readonly string[]): boolean =>
   error instanceof RivuletError && codes.includes(error.code);
@@ -12,3 +12,7 @@ export function unless(code: RivuletError["code"]) {
     throw error;
   };
 }
+
+/** null: there is none. */
+export const findTopic = (client: Client, name: string, options?: CallOptions) =>
+  client.admin.describeTopic(name, options).catch(unless("unknown_topic_or_partition"));

@@ -5,7 +5,7 @@
 
 import type { Client, Topic } from "../../../edge/client/client.ts";
 import { murmur2 } from "../../bytes/murmur2.ts";
-import { unless } from "../../jobs/client-errors.ts";
+import { findTopic } from "../../jobs/client-errors.ts";
 import { incarnationOf } from "../../records/incarnation.ts";
 import type { ConfigOf } from "../config.ts";
 import { wholeNames, type sinkSettings } from "../connector-spec.ts";
@@ -35,9 +35,7 @@ export function readBy(settings: SinkSettings): (topic: string) => boolean {
 }
 
 export async function describe(client: Client, names: readonly string[]): Promise<Topic[]> {
-  const found = Array.from(new Set(names), (name) =>
-    client.admin.describeTopic(name).catch(unless("unknown_topic_or_partition")),
-  );
+  const found = Array.from(new Set(names), (name) => findTopic(client, name));
   return (await Promise.all(found)).filter((topic) => topic !== null);
 }
 

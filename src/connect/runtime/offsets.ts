@@ -9,7 +9,7 @@
 
 import type { AtomicRecord, Client, Start } from "../../../edge/client/client.ts";
 import { parseAnyNames } from "../../bytes/numeric-names.ts";
-import { unless } from "../../jobs/client-errors.ts";
+import { findTopic, unless } from "../../jobs/client-errors.ts";
 import { codes, Fault, type Code } from "../../errors.ts";
 import { fenceIdOf } from "../../jobs/fence.ts";
 import { groupOf, offsetsTopicOf, tasksMax } from "../connector-spec.ts";
@@ -189,7 +189,7 @@ export async function createTopic(
   name: string,
   options: Parameters<Client["admin"]["createTopic"]>[1],
 ): Promise<void> {
-  const found = await client.admin.describeTopic(name).catch(unless("unknown_topic_or_partition"));
+  const found = await findTopic(client, name);
   if (found === null)
     await client.admin.createTopic(name, options).catch(unless("topic_already_exists"));
 }

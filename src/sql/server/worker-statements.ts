@@ -4,7 +4,7 @@
 //
 //   planned --(rights)--> topics and schemas are made; prepared --(the write)--> topics are deleted; done
 
-import { unless } from "../../jobs/client-errors.ts";
+import { findTopic, unless } from "../../jobs/client-errors.ts";
 import type { TaskContext } from "../../jobs/task.ts";
 import { subjectPath } from "../../records/schema-id.ts";
 import { registryOf } from "../../streams/runtime/registry-calls.ts";
@@ -207,9 +207,7 @@ class Runner {
 
   async #describeTopic(name: string) {
     const { client, signal } = this.#context;
-    const topic = await client.admin
-      .describeTopic(name, { signal })
-      .catch(unless("unknown_topic_or_partition"));
+    const topic = await findTopic(client, name, { signal });
     if (topic === null) return undefined;
     const { partitions, replicationFactor: replicas, configs } = topic;
     return {

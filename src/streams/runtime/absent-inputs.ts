@@ -3,8 +3,8 @@
 // Promise: `from` decides once for a topic. Asked again, "earliest" would repeat records and "latest" pass over some.
 
 import type { Graph } from "../../dataflow/graph.ts";
+import { findTopic } from "../../jobs/client-errors.ts";
 import type { EpochEnd, Positions } from "./changelog-format.ts";
-import { findTopic } from "./changelog.ts";
 import type { Task } from "./task.ts";
 
 /** Of the present and the former inputs. One that comes back as another topic of its name has none. Rejects with RivuletError. */

@@ -9,13 +9,12 @@ import { Buffer } from "node:buffer";
 import {
   RivuletError,
   type AtomicRecord,
-  type CallOptions,
   type Client,
   type Fence,
   type ReadRecord,
   type Topic,
 } from "../../../edge/client/client.ts";
-import { hasCode, unless } from "../../jobs/client-errors.ts";
+import { findTopic, hasCode } from "../../jobs/client-errors.ts";
 import { Fault } from "../../errors.ts";
 import { limits } from "../../limits.ts";
 import { PageSize } from "../../page-size.ts";
@@ -197,11 +196,6 @@ export async function topicOrNew(
   wanted: NonNullable<Parameters<Client["admin"]["ensureTopic"]>[1]>,
 ): Promise<Topic> {
   return (await findTopic(client, name, wanted)) ?? (await client.admin.ensureTopic(name, wanted));
-}
-
-/** null: there is none. */
-export function findTopic(client: Client, name: string, options?: CallOptions) {
-  return client.admin.describeTopic(name, options).catch(unless("unknown_topic_or_partition"));
 }
 
 function recordOf(record: ReadRecord): ChangelogPage["records"][number] {
