@@ -31,7 +31,7 @@ export interface Scope {
   readonly log?: (error: SqlError) => void;
   /** Default: the real one. */
   readonly clock?: Clock;
-  /** What SET has set; `ksql.functions.collect_list.limit` and `.collect_set.limit` are read. */
+  /** What SET has set. */
   readonly properties?: Readonly<Record<string, unknown>>;
   /** An earlier version may have accepted it, so a literal that overflows is null and logged, not refused. */
   readonly isStored?: true;

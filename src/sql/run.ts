@@ -75,7 +75,6 @@ function wiringOf({ settings }: StreamingQuery, given: Environment): Wiring {
   return {
     graph: new Graph(),
     environment: { ...given, properties: settings, isStored: true },
-    settings,
     current: { headers: undefined },
   };
 }
@@ -126,7 +125,7 @@ function widening(from: Typed, to: Typed): ((row: Row) => Row) | undefined {
 
 /** WITH (TIMESTAMP=..) of CREATE .. AS: the time of a result comes from one of its columns. */
 function timed(flow: Flow<Row>, query: PersistentQuery, wiring: Wiring): Flow<Row> {
-  const timeOf = query.role === "create" ? rowTimeOf(query.sink, wiring) : undefined;
+  const timeOf = query.role === "create" ? rowTimeOf(query.sink, wiring.environment) : undefined;
   if (timeOf === undefined) return flow;
   return map<Row, Row>(flow, (change, send) => {
     const time =

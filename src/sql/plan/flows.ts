@@ -13,7 +13,6 @@ import { source } from "../../dataflow/ports.ts";
 import { toTable } from "../../dataflow/to-table.ts";
 import { window, type Windows } from "../../dataflow/window.ts";
 import { compileAggregate, compileTableFunction, type Aggregate } from "../calls.ts";
-import type { Settings } from "../catalogue.ts";
 import { compile, compileCondition, compileRow } from "../compile.ts";
 import type { Expression } from "../syntax.ts";
 import { typesIn, type Row, type Value } from "../types.ts";
@@ -34,7 +33,6 @@ import type { Stored } from "./storage.ts";
 export interface Wiring {
   readonly graph: Graph;
   readonly environment: Environment;
-  readonly settings: Settings;
   /** Of the record that is passing through the graph; each source sets it. */
   readonly current: { headers: readonly Header[] | undefined };
   /** Filters that have replaced others, or ask the clock: they cannot tell from a row whether it was let through. */

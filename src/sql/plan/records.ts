@@ -91,8 +91,8 @@ const bytesOf = (payload: Payload): Uint8Array | null =>
 /** Gives rows with the columns of `rowColumnsOf()`. */
 export function topicReader(source: Stored, wiring: Wiring): Reader<Row> {
   const codec = new RecordCodec(source);
-  const timeOf = rowTimeOf(source, wiring);
-  const quietTimeOf = rowTimeOf(source, { environment: {}, settings: {} });
+  const timeOf = rowTimeOf(source, wiring.environment);
+  const quietTimeOf = rowTimeOf(source, {});
   const noKey = source.keys.map(() => null);
   const rowOf = (record: InputRecord, { key, window, value }: Decoded, time: number): Row => {
     const row: Value[] = [time, record.partition, record.offset];
@@ -165,7 +165,7 @@ function passedOn(headers: readonly Header[]): readonly Header[] | undefined {
 /** What WITH (TIMESTAMP=..) says a row's time is; undefined for a row that has none, which is logged. */
 export function rowTimeOf(
   { topic, keys, values }: Source,
-  { environment, settings }: Pick<Wiring, "environment" | "settings">,
+  environment: Wiring["environment"],
 ): ((key: Row | null, value: Row) => number | undefined) | undefined {
   if (topic?.timestamp === undefined) return undefined;
   const { column, pattern } = topic.timestamp;
@@ -173,7 +173,7 @@ export function rowTimeOf(
     columns.findIndex(({ name }) => name === column),
   );
   const parse = pattern === undefined ? undefined : timestampParser(pattern);
-  const isFatal = setting(settings, "ksql.timestamp.throw.on.invalid") ?? false;
+  const isFatal = setting(environment.properties ?? {}, "ksql.timestamp.throw.on.invalid");
   return (key, value) => {
     try {
       const found = (inKey >= 0 ? key?.[inKey] : value[inValue]) ?? null;

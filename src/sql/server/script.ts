@@ -74,7 +74,6 @@ export class Script {
   readonly #parts: ScriptParts;
   readonly #request: SqlRequest;
   #settings: SqlSettings;
-  #doorSettings: Settings = {};
   #stored!: StoredCatalogue;
   #at = 0;
   #conflicts = 0;
@@ -118,7 +117,6 @@ export class Script {
 
   /** Call it once, with the settings that no caller can make. Throws SqlError or Fault; what was done before stays done. */
   async *run(doorSettings: Settings = {}): AsyncGenerator<SqlEvent> {
-    this.#doorSettings = doorSettings;
     const { jobs, rights, step, signal } = this.#parts;
     if (this.statements.some(({ statement }) => !everydayKinds.includes(statement.kind)))
       await this.#parts.confirmCaller();
@@ -128,14 +126,15 @@ export class Script {
       using turn = this.#conflicts > 0 && needsWorker(statement) ? await turnAt(this.#parts) : null;
       this.#stored = await StoredCatalogue.read(jobs);
       demandToName(rights, statement, this.#stored.catalogue);
+      const settings = { ...this.#settings.properties, ...doorSettings };
       const viewQuery = this.#viewQueryOf(statement);
       if (viewQuery === null && needsWorker(statement)) {
-        yield* this.#inWorker(turn);
+        yield* this.#inWorker(settings, turn);
         continue;
       }
       if (viewQuery !== null) {
         const { types } = this.#stored.catalogue;
-        const { settings, parameters } = this.#inputs;
+        const parameters = this.#request.params ?? [];
         const query = bind(viewQuery.query, { parameters, types, charsMax: boundCharsMax });
         yield* pullEvents(this.#parts, {
           ...viewQuery,
@@ -151,11 +150,6 @@ export class Script {
       }
       this.#at += 1;
     }
-  }
-
-  get #inputs() {
-    const settings = { ...this.#settings.properties, ...this.#doorSettings };
-    return { settings, parameters: this.#request.params ?? [] };
   }
 
   /** Without its parameters. null: it is no pull query over views. */
@@ -224,7 +218,7 @@ export class Script {
       : null;
   }
 
-  async *#inWorker(turn: Disposable | null): AsyncGenerator<SqlEvent> {
+  async *#inWorker(settings: Settings, turn: Disposable | null): AsyncGenerator<SqlEvent> {
     const { jobs, owner, rights, signal } = this.#parts;
     const { catalogue, sequence } = this.#stored;
     const { statements, entries } = excerptFor(this.statements.slice(this.#at), catalogue);
@@ -234,7 +228,8 @@ export class Script {
       entries,
       sequence,
       cursor: this.#request.cursor,
-      ...this.#inputs,
+      settings,
+      parameters: this.#request.params ?? [],
     };
     // The Worker goes on only when its next answer is asked for.
     for await (const answer of jobs.transient<WorkerAnswer>(
