@@ -63,7 +63,7 @@ export class Changelog {
   #fence: Fence | null = null;
   /** Where the next commit must begin. A recovery fences nobody, so an owner would else build on lost epochs. */
   #end = 0;
-  /** Of the last page; monotonic ms. */
+  /** Of the last page or commit, either of which meets a jump; monotonic ms. */
   #askedAt = 0;
 
   constructor({ client, world, app, shard }: Shard, topic: Topic) {
@@ -115,6 +115,7 @@ export class Changelog {
     const { topic, partition } = this;
     const fence = this.#fence!;
     const expectedOffset = this.#end;
+    this.#askedAt = this.#world.monotonic();
     if (outputs.length === 0 && rows.length <= limits.recordsPerRequestMax) {
       const receipts = await this.#client.send(topic, rows, {
         partition,

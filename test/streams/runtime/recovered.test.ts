@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { journalFolder } from "../../../src/node/data-folder.ts";
 import { writeOrder } from "../../../src/node/recovering.ts";
 import { app } from "../../../src/streams/index.ts";
+import { Changelog } from "../../../src/streams/runtime/changelog.ts";
 import { startBroker } from "../../../src/testing/index.ts";
 import { systemWorld } from "../../../src/world.ts";
 import { newFolder } from "../../backup/site.ts";
@@ -105,6 +106,22 @@ test.each(["first", "last"])(
     expect(await view()).toMatchObject({ rows: [{ value: 2 }, { value: 1 }] });
   },
 );
+
+test("an owner looks for a jump only when it has not committed for a while", async () => {
+  let now = 30_000;
+  const read = mock(() => Promise.reject(new Error("unreachable")));
+  const client = { read, atomically: () => Promise.resolve([{ offset: 0 }]) } as never;
+  const world = { ...systemWorld, monotonic: () => now };
+  const topic = { name: "bank-changelog", topicId: crypto.randomUUID(), configs: {} } as never;
+  const changelog = new Changelog({ client, world, app: "bank", shard: 0, shards: 1 }, topic);
+  const { signal } = new AbortController();
+  await changelog.commit({ rows: [], outputs: [{ topic: "out", value: "1" }] }, signal);
+  await changelog.hasJumped(signal);
+  expect(read).not.toHaveBeenCalled();
+  now += 30_000;
+  await changelog.hasJumped(signal);
+  expect(read).toHaveBeenCalledTimes(1);
+});
 
 test("damage is told with what the user of an app can do", async () => {
   using folder = newFolder();
