@@ -76,7 +76,7 @@ export class StoredOffsets {
   /** null forgets it. */
   async saveBaseline(of: Baseline, value: Baseline | null, signal: AbortSignal): Promise<void> {
     const key = JSON.stringify([of.task, of.topic]);
-    // Throws if it was deleted. The write would make it anew, not compacted, and later offsets would expire.
+    // Throws if it was deleted. The write would make it anew, though the source may have nothing more to commit.
     await this.#client.admin.describeTopic(this.#topic, { signal });
     await this.#client.send(this.#topic, [{ key, value }], { signal });
   }
