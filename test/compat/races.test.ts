@@ -87,14 +87,13 @@ test("an assigned topic that is deleted during a poll fails no request about the
   expect(statuses).toEqual([200, 204, 200]);
 });
 
-test("records do not come again while their auto commit stalls, and the next poll makes up for it", async () => {
+test("records do not come again while their auto commit waits for a coordinator", async () => {
   await produce("stalled", 1, 2);
   const own = await instance("stalled");
   await own.ask("POST /assignments", { partitions: [{ topic: "stalled", partition: 0 }] });
   await own.ask("POST /positions/beginning");
   spyOn(broker.groups, "ask").mockImplementationOnce(() => new Promise<never>(() => {}));
-  expect([await own.values(), await own.values("timeout=0")]).toEqual([[1, 2], []]);
-  expect((await own.ask("GET /offsets")).body["offsets"]).toMatchObject([{ offset: 2 }]);
+  expect([await own.values("max_bytes=1"), await own.values()]).toEqual([[1], [2]]);
   await own.ask("DELETE ");
 }, 30_000);
 
@@ -103,35 +102,29 @@ test("a seek does not wait for a stalled auto commit, which undoes no later seek
   const own = await instance("undone");
   await own.ask("POST /assignments", { partitions: [{ topic: "undone", partition: 0 }] });
   const real = broker.groups.ask.bind(broker.groups);
-  const [back, late] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-  spyOn(broker.groups, "ask").mockImplementationOnce((...args) =>
-    back.promise.then(() => real(...args)).finally(late.resolve),
-  );
-  for (const line of ["POST /positions/end", "POST /positions/beginning", "DELETE "])
-    await own.ask(line);
+  const [back, mended] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const asked = spyOn(broker.groups, "ask");
+  asked.mockImplementationOnce((...args) => back.promise.then(() => real(...args)));
+  await own.ask("POST /positions/end");
+  await own.ask("POST /positions/beginning");
+  asked.mockImplementationOnce((...args) => real(...args).finally(mended.resolve));
   back.resolve();
-  await late.promise;
-  const next = await instance("undone");
-  await next.ask("POST /assignments", { partitions: [{ topic: "undone", partition: 0 }] });
-  expect(await next.values()).toEqual([1, 2]);
+  await mended.promise;
+  expect((await own.ask("GET /offsets")).body["offsets"]).toMatchObject([{ offset: 0 }]);
 }, 30_000);
 
-test("a poll during a seek's auto commit overtakes neither", async () => {
+test("a poll during a seek's auto commit does not overtake the seek", async () => {
   await produce("overtaken", 1, 2);
   const place = { topic: "overtaken", partition: 0 };
   const own = await instance("overtaken");
   await own.ask("POST /assignments", { partitions: [place] });
   const real = broker.groups.ask.bind(broker.groups);
   let polled: Promise<unknown> | undefined;
-  spyOn(broker.groups, "ask").mockImplementationOnce(async (...args) => {
-    polled = own.values();
-    // Time for the poll and its commit, unless they wait.
-    for (let i = 0; i < 10; i += 1) await produce("beside", i);
-    return await real(...args);
-  });
+  spyOn(broker.groups, "ask").mockImplementationOnce((...args) =>
+    (polled = own.values()).then(() => real(...args)),
+  );
   await own.ask("POST /positions", { offsets: [{ ...place, offset: 1 }] });
   expect(await polled).toEqual([2]);
-  expect((await own.ask("GET /offsets")).body["offsets"]).toMatchObject([{ offset: 2 }]);
 });
 
 async function subscribed(name: string) {

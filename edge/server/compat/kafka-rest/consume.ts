@@ -106,11 +106,8 @@ class Polling {
   async #round(found: Found): Promise<ReadableStream<Uint8Array> | null> {
     const consumer = this.#consumer;
     const { http } = consumer;
-    let before = found.instance;
-    // First, for a heartbeat may give a partition away.
-    if (before.isCommitDue) before = (await consumer.move(before, found.standing)) ?? before;
-    const standing = await this.#standing({ ...found, instance: before });
-    const instance = await this.#note(before, standing);
+    const standing = await this.#standing(found);
+    const instance = await this.#note(found.instance, standing);
     if (instance === undefined) return null;
     const page = await this.#read(instance, standing.held);
     const read = page.held.map((one) => ({ ...one, offset: one.next }));
@@ -126,15 +123,24 @@ class Polling {
     const handing = await consumer.replace(instance, { isHandingOut: true });
     if (handing === undefined) return null;
     return handedOut(`[${page.records.join(",")}]`, {
-      sent: () => consumer.settle(handing, { ...standing, held }),
+      sent: () => this.#sent(handing, { ...standing, held }),
       broken: () => consumer.replace(handing, { isHandingOut: false }),
     });
   }
 
+  async #sent(instance: StoredInstance, standing: Standing): Promise<void> {
+    const consumer = this.#consumer;
+    // First, for the next request may give a partition away.
+    await consumer.autoCommit(instance, standing);
+    await consumer.replace(instance, { token: consumer.tokenOf(standing), isHandingOut: false });
+  }
+
   async #note(instance: StoredInstance, standing: Standing): Promise<StoredInstance | undefined> {
-    if (this.#consumer.tokenOf(standing) === instance.token) return instance;
-    const noted = await this.#consumer.move(instance, standing);
+    const token = this.#consumer.tokenOf(standing);
+    if (token === instance.token) return instance;
+    const noted = await this.#consumer.replace(instance, { token });
     if (noted === undefined) await this.#consumer.leaveIfUnsubscribed(standing);
+    else await this.#consumer.autoCommit(instance, standing);
     return noted;
   }
 

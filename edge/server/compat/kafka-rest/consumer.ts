@@ -104,16 +104,17 @@ export class Consumer {
     return await (await instancesOf(this.http)).put({ ...before, ...changes }, before.revision);
   }
 
-  /** `decide` is called again if another request came first. */
+  /** Resolves with what was stored. `decide` is called again if another request came first. */
   async change(decide: (instance: Instance) => Partial<Instance> | Promise<Partial<Instance>>) {
     for (;;) {
       const before = await this.get();
-      if ((await this.replace(before, await decide(before))) !== undefined) return;
+      const after = await this.replace(before, await decide(before));
+      if (after !== undefined) return after;
     }
   }
 
-  /** Of a member in its epoch. Anybody else may commit while the group has no members. `signal`: as forCaller()'s. */
-  async commit({ epoch }: Standing, offsets: readonly PlacedOffset[], signal?: AbortSignal) {
+  /** Of a member in its epoch. Anybody else may commit while the group has no members. */
+  async commit({ epoch }: Standing, offsets: readonly PlacedOffset[]): Promise<void> {
     if (offsets.length === 0) return;
     const { http } = this;
     const topics = byTopic(offsets, ({ partition, offset, metadata = "" }) => {
@@ -122,8 +123,9 @@ export class Consumer {
     granted(http.forbiddenTopics("read", new Set(topics.map(({ topic }) => topic))));
     const who = { memberId: epoch > 0 ? this.#memberId : "", generation: epoch > 0 ? epoch : -1 };
     const request = { groupId: http.group, ...who, instanceId: null, knowsEpochs: true, topics };
-    const ask = () => askGroup(http, { kind: "commitOffsets", ...request });
-    const answer = await forCaller(http, ask, signal);
+    const answer = await forCaller(http, () =>
+      askGroup(http, { kind: "commitOffsets", ...request }),
+    );
     if (!answer.ok && epoch > 0 && fenced(answer, []) !== answer) {
       const detail = `Cannot commit: the instance has lost partitions to others (${answer.detail}); read on`;
       throw new Fault("fenced_member_epoch", detail);
@@ -133,32 +135,27 @@ export class Consumer {
   }
 
   /** All that it has read. */
-  async commitPositions(standing: Standing, signal?: AbortSignal): Promise<void> {
+  async commitPositions(standing: Standing): Promise<void> {
     const offsets = standing.held.map((one) => ({ ...one, offset: one.next }));
-    await this.commit(standing, offsets, signal);
+    await this.commit(standing, offsets);
   }
 
-  /** replace() for new positions, with their auto commit. */
-  async move(before: StoredInstance, standing: Standing) {
-    const isHandingOut = before.settings.autoCommit && standing.held.length > 0;
-    const token = this.tokenOf(standing);
-    const after = await this.replace(before, { token, isHandingOut, isCommitDue: isHandingOut });
-    return after?.isHandingOut ? ((await this.settle(after, standing)) ?? after) : after;
-  }
-
-  /** Ends `isHandingOut`, behind the auto commit. A slow one is given up: else it could land behind that of the next request. */
-  async settle(instance: StoredInstance, standing: Standing) {
-    const patience = new AbortController();
-    const over = this.#autoCommit(instance, standing, patience.signal).then(() => true);
-    const isCommitDue = !(await within(this.http.services.world, handOutMsMax / 2, over));
-    patience.abort();
-    const token = this.tokenOf(standing);
-    return await this.replace(instance, { token, isHandingOut: false, isCommitDue });
+  /** A slow commit goes on unawaited: else the next request would take records for undelivered. */
+  async autoCommit(instance: Instance, standing: Standing): Promise<void> {
+    const over = this.#commitIfAuto(instance, standing).then(() => true);
+    if (await within(this.http.services.world, handOutMsMax / 2, over)) return;
+    // It may land behind the commit of a later position.
+    const mend = async () => {
+      const now = await this.get();
+      if (now.token !== this.tokenOf(standing))
+        await this.#commitIfAuto(now, await this.standingOf(now));
+    };
+    void over.then(mend).catch(refusalOf);
   }
 
   /** As with Kafka's consumer nobody hears of a failure: the next commit covers these positions too. */
-  async #autoCommit({ settings }: Instance, standing: Standing, signal?: AbortSignal) {
-    if (settings.autoCommit) await this.commitPositions(standing, signal).catch(refusalOf);
+  async #commitIfAuto({ settings }: Instance, standing: Standing): Promise<void> {
+    if (settings.autoCommit) await this.commitPositions(standing).catch(refusalOf);
   }
 
   /** Its partitions go to the others at once. */
@@ -226,7 +223,7 @@ export class Consumer {
 
   async #close(instance: Instance): Promise<void> {
     const standing = await this.standingOf(instance);
-    await this.#autoCommit(instance, standing);
+    await this.#commitIfAuto(instance, standing);
     await this.#leave(standing);
   }
 

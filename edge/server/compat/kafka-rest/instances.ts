@@ -55,10 +55,8 @@ export interface Instance extends InstanceName {
   readonly reads: Reads;
   /** Its membership and positions (group-token.ts). */
   readonly token: string;
-  /** Records are on their way to the caller (consume.ts), or positions to the group. Other requests wait, at whichever node. */
+  /** Records are on their way to the caller, and a new token follows when they have gone out (consume.ts). */
   readonly isHandingOut: boolean;
-  /** The last auto commit got no answer. */
-  readonly isCommitDue?: boolean;
 }
 
 export interface StoredInstance extends Instance {
