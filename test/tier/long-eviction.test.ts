@@ -22,9 +22,14 @@ test("the disk is freed of many objects although one read in fifty fails", () =>
 });
 
 test("the disk is freed although the batch is damaged there at which a step would end", () => {
-  using site = new TieredSite(1, 1, { "local.retention.bytes": "-2" });
+  using site = new TieredSite(1, 1, {
+    "local.retention.bytes": "-2",
+    "remote.storage.enable": "false",
+  });
   const batchesPerObject = 12;
   site.fill(10 * batchesPerObject);
+  // A round during the writes would upload smaller objects.
+  site.alter({ "remote.storage.enable": "true" });
   site.until("ten objects are named", () => site.broker.metrics()["tier_objects"] === 10);
   const [machine] = site.machines;
   machine.kill();
