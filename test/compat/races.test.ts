@@ -113,18 +113,24 @@ test("a seek does not wait for a stalled auto commit, which undoes no later seek
   expect((await own.ask("GET /offsets")).body["offsets"]).toMatchObject([{ offset: 0 }]);
 }, 30_000);
 
-test("a poll during a seek's auto commit does not overtake the seek", async () => {
+test("a poll during a seek's auto commit overtakes neither", async () => {
   await produce("overtaken", 1, 2);
   const place = { topic: "overtaken", partition: 0 };
   const own = await instance("overtaken");
   await own.ask("POST /assignments", { partitions: [place] });
   const real = broker.groups.ask.bind(broker.groups);
+  const landed = Promise.withResolvers<void>();
   let polled: Promise<unknown> | undefined;
-  spyOn(broker.groups, "ask").mockImplementationOnce((...args) =>
-    (polled = own.values()).then(() => real(...args)),
-  );
+  spyOn(broker.groups, "ask").mockImplementationOnce(async (...args) => {
+    polled = own.values();
+    // Time for the poll and its commit, unless they wait.
+    for (let i = 0; i < 10; i += 1) await produce("beside", i);
+    return await real(...args).finally(landed.resolve);
+  });
   await own.ask("POST /positions", { offsets: [{ ...place, offset: 1 }] });
   expect(await polled).toEqual([2]);
+  await landed.promise;
+  await own.untilCommitted(2);
 });
 
 async function subscribed(name: string) {

@@ -1,5 +1,7 @@
 // Short ways to ask the REST Proxy's API in tests.
 
+import { until } from "../node/cluster-processes.ts";
+
 export interface Told<T> {
   readonly status: number;
   readonly body: T;
@@ -46,7 +48,13 @@ export function proxyAt(urls: () => readonly string[], key?: string) {
     const records = async (query = "timeout=10000") =>
       (await own<ProxyRecord[]>(`GET /records?${query}`)).body;
     const values = async (query?: string) => (await records(query)).map(({ value }) => value);
-    return { path, ask: own, records, values };
+    // No request waits long for its auto commit.
+    const untilCommitted = (offset: number) =>
+      until(`the commit of ${offset}`, async () => {
+        const { body } = await own<{ offsets: { offset: number }[] }>("GET /offsets");
+        return body.offsets.at(0)?.offset === offset;
+      });
+    return { path, ask: own, records, values, untilCommitted };
   }
 
   function produce(topic: string, ...values: unknown[]) {

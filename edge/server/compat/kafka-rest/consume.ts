@@ -123,24 +123,15 @@ class Polling {
     const handing = await consumer.replace(instance, { isHandingOut: true });
     if (handing === undefined) return null;
     return handedOut(`[${page.records.join(",")}]`, {
-      sent: () => this.#sent(handing, { ...standing, held }),
+      sent: () => consumer.settle(handing, { ...standing, held }),
       broken: () => consumer.replace(handing, { isHandingOut: false }),
     });
   }
 
-  async #sent(instance: StoredInstance, standing: Standing): Promise<void> {
-    const consumer = this.#consumer;
-    // First, for the next request may give a partition away.
-    await consumer.autoCommit(instance, standing);
-    await consumer.replace(instance, { token: consumer.tokenOf(standing), isHandingOut: false });
-  }
-
   async #note(instance: StoredInstance, standing: Standing): Promise<StoredInstance | undefined> {
-    const token = this.#consumer.tokenOf(standing);
-    if (token === instance.token) return instance;
-    const noted = await this.#consumer.replace(instance, { token });
+    if (this.#consumer.tokenOf(standing) === instance.token) return instance;
+    const noted = await this.#consumer.move(instance, standing);
     if (noted === undefined) await this.#consumer.leaveIfUnsubscribed(standing);
-    else await this.#consumer.autoCommit(instance, standing);
     return noted;
   }
 

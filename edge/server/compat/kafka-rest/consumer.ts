@@ -104,12 +104,11 @@ export class Consumer {
     return await (await instancesOf(this.http)).put({ ...before, ...changes }, before.revision);
   }
 
-  /** Resolves with what was stored. `decide` is called again if another request came first. */
+  /** `decide` is called again if another request came first. */
   async change(decide: (instance: Instance) => Partial<Instance> | Promise<Partial<Instance>>) {
     for (;;) {
       const before = await this.get();
-      const after = await this.replace(before, await decide(before));
-      if (after !== undefined) return after;
+      if ((await this.replace(before, await decide(before))) !== undefined) return;
     }
   }
 
@@ -140,8 +139,21 @@ export class Consumer {
     await this.commit(standing, offsets);
   }
 
+  /** replace() for new positions, with their auto commit. */
+  async move(before: StoredInstance, standing: Standing) {
+    const isHandingOut = before.settings.autoCommit && standing.held.length > 0;
+    const after = await this.replace(before, { token: this.tokenOf(standing), isHandingOut });
+    return after?.isHandingOut ? ((await this.settle(after, standing)) ?? after) : after;
+  }
+
+  /** Ends `isHandingOut`. The commit comes first: the next request may commit later positions, or give a partition away. */
+  async settle(instance: StoredInstance, standing: Standing) {
+    await this.#autoCommit(instance, standing);
+    return await this.replace(instance, { token: this.tokenOf(standing), isHandingOut: false });
+  }
+
   /** A slow commit goes on unawaited: else the next request would take records for undelivered. */
-  async autoCommit(instance: Instance, standing: Standing): Promise<void> {
+  async #autoCommit(instance: Instance, standing: Standing): Promise<void> {
     const over = this.#commitIfAuto(instance, standing).then(() => true);
     if (await within(this.http.services.world, handOutMsMax / 2, over)) return;
     // It may land behind the commit of a later position.

@@ -55,7 +55,7 @@ export interface Instance extends InstanceName {
   readonly reads: Reads;
   /** Its membership and positions (group-token.ts). */
   readonly token: string;
-  /** Records are on their way to the caller, and a new token follows when they have gone out (consume.ts). */
+  /** Records are on their way to the caller (consume.ts), or positions to the group. Other requests wait, at whichever node. */
   readonly isHandingOut: boolean;
 }
 

@@ -230,7 +230,8 @@ async function move(
 ) {
   const consumer = consumerOf(call);
   granted(await takeGroupTurn(call.http, weightOfPartitions(named.length)));
-  const sought = await consumer.change(async (instance) => {
+  for (;;) {
+    const instance = await consumer.get();
     const standing = await consumer.standingOf(instance);
     const own = await consumer.assignmentOf(instance);
     const keys = new Set(own.map(keyOf));
@@ -238,11 +239,8 @@ async function move(
     if (strange !== undefined)
       fail("illegal_state", `Illegal state: ${keyOf(strange)} is not assigned to the instance`);
     const held = moved(standing.held, await targets(own));
-    return { token: consumer.tokenOf({ ...standing, held }) };
-  });
-  // Not within the change: a loop of polls would always come first.
-  await consumer.autoCommit(sought, await consumer.standingOf(sought));
-  return reply(call.http);
+    if (await consumer.move(instance, { ...standing, held })) return reply(call.http);
+  }
 }
 
 async function getRecords(call: RestCall) {
