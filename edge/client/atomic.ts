@@ -30,6 +30,8 @@ export interface AtomicOptions {
   readonly conditions?: readonly (Place & { readonly expectedOffset: number })[];
   /** It must be the newest of its id; else `producer_fenced`. A commit whose answer is lost is then not sent again. */
   readonly fence?: Fence;
+  /** false: a missing topic is `unknown_topic_or_partition`, and is not made with the cluster's defaults. */
+  readonly createTopics?: boolean | undefined;
   /** The same key with the same commit is written once. Default: a new one, but with a fence only in browsers. */
   readonly idempotencyKey?: string;
   readonly signal?: AbortSignal;

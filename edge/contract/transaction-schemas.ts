@@ -36,12 +36,14 @@ export const commitFields = {
     ...request(fence, ["id", "epoch"]),
     description: "From POST /v1/transactions/fences/{id}; an older one is 409 producer_fenced",
   },
+  createTopics: { type: "boolean", description: "false: a missing topic is 404, and is not made" },
 } as const satisfies Record<string, Schema>;
 
 export interface CommitFields {
   readonly offsets?: Partial<GroupBodies["CommitOffsets"]> & { readonly group: string };
   readonly conditions?: readonly { topic: string; partition: number; expectedOffset: number }[];
   readonly fence?: { readonly id: string; readonly epoch: number };
+  readonly createTopics?: boolean;
 }
 
 export const transactionShapes = {

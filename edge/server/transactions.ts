@@ -25,7 +25,7 @@ import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
 import { partitionCountOf } from "./throttling.ts";
 import { forbiddenToCreate } from "./topic-for-write.ts";
-import { readTransaction, type TopicRecord, type TransactionBody } from "./transaction-body.ts";
+import { readTransaction, type TransactionBody } from "./transaction-body.ts";
 import { applySchemas, schemaViolation, usesSchemas } from "./schema-write.ts";
 
 export const transactionRoutes: readonly Route[] = [
@@ -124,7 +124,7 @@ async function commitBody(
   const offsets = body.offsets && (await offsetsOf(call, body.offsets));
   if (offsets !== undefined && "ok" in offsets) return offsets;
   // Thrown, a fault of encoding would pass by what commit() has to say of the key.
-  const invalid = await refuseRecords(call, body.records).catch(refusalOf);
+  const invalid = await refuseRecords(call, body).catch(refusalOf);
   if (invalid !== null) return invalid;
   if (!security.quotas.isEmpty && body.records.length > 0)
     call.chargeStored(batchBytes(body.records));
@@ -177,14 +177,14 @@ async function offsetsOf(
 /** Tells what a plain write tells: faults by the record's index, a new topic, records that retention takes at once. */
 async function refuseRecords(
   call: RouteContext,
-  records: readonly TopicRecord[],
+  { records, createTopics = true }: TransactionBody,
 ): Promise<Refusal | null> {
   const { services } = call;
-  const names = [...new Set(records.map(({ topic }) => topic))];
+  const names = createTopics ? [...new Set(records.map(({ topic }) => topic))] : [];
   const forbidden = await forbiddenToCreate(call, names);
   if (forbidden !== null) return forbidden;
   const missing = names.filter((name) => services.broker.topics.named(name) === null);
-  const views = await topicsFor(services.broker, records);
+  const views = await topicsFor(services.broker, { records, createTopics });
   // Also after a refusal: the topics that were made before it stay.
   for (const topic of missing)
     call.charge("controller_mutation_rate", partitionCountOf({ services, topic }));

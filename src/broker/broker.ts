@@ -406,7 +406,7 @@ export interface TopicVerbs {
   withId(topicId: string): TopicView | null;
   /** The topic for a write; creates it when auto.create.topics.enable allows. Cost when it exists: a map look-up
    *  (the value itself, no promise). */
-  forWrite(name: string): TopicView | Refusal | Promise<TopicView | Refusal>;
+  forWrite(name: string, mayCreate?: boolean): TopicView | Refusal | Promise<TopicView | Refusal>;
   /** max.message.bytes of the topic, or what it would be if a write created the topic. */
   messageBytesMax(name: string): number;
   /** Calls wake after each advance of a partition that was fetched here before, after new partitions and after deletion,

@@ -40,7 +40,7 @@ import type {
   TopicDescription,
   TopicView,
 } from "./broker.ts";
-import { refuseUncompacted, shapeForWrite, shapeOf } from "./internal-shapes.ts";
+import { refuseUncompacted, shapeOf } from "./internal-shapes.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import { unknownTopic } from "./unknown-names.ts";
 import type { Sessions } from "./sessions.ts";
@@ -242,14 +242,14 @@ export class TopicAdmin {
   }
 
   /** The value itself when the topic is there. */
-  forWrite(name: string): TopicView | Refusal | Promise<TopicView | Refusal> {
+  forWrite(name: string, mayCreate = true): TopicView | Refusal | Promise<TopicView | Refusal> {
     const topic = this.#parts.topics.byName(name);
     if (topic !== null) return topic.view;
     // Nobody else's wait says that this very call created the topic.
     const underWay = this.#creating.get(name);
     if (underWay !== undefined)
       return underWay.then((view) => ("ok" in view ? view : { ...view, created: false }));
-    if (!this.#parts.settings.autoCreateTopics || isInternalTopic(name))
+    if (!mayCreate || !this.#parts.settings.autoCreateTopics || isInternalTopic(name))
       return this.#lookFor(name).then((found) =>
         found === null || "ok" in found ? (found ?? unknownTopic(name)) : found.view,
       );
@@ -305,7 +305,7 @@ export class TopicAdmin {
   /** Another creation may be faster, and a deletion faster still. */
   async #createForWrite(name: string): Promise<TopicView | Refusal> {
     for (let tries = 0; tries < createTriesMax; tries += 1) {
-      const created = await this.#create({ name, ...shapeForWrite(name) });
+      const created = await this.#create({ name });
       if (!("ok" in created)) return { ...created.view, created: true };
       const topic = this.#parts.topics.byName(name);
       if (topic !== null) return topic.view;

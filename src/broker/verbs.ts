@@ -60,7 +60,7 @@ export function topicVerbs(parts: BrokerParts): TopicVerbs {
     list: (query) => topics.list(query),
     named: (name) => topics.byName(name)?.view ?? null,
     withId: (topicId) => topics.byId(topicId)?.view ?? null,
-    forWrite: (name) => (shutdown.isOver ? stopping() : admin.forWrite(name)),
+    forWrite: (name, mayCreate) => (shutdown.isOver ? stopping() : admin.forWrite(name, mayCreate)),
     messageBytesMax: (name) => topics.messageBytesMax(name),
     subscribe: (name, wake) => topics.byName(name)?.subscribe(wake) ?? (() => undefined),
     names: () => topics.names(),

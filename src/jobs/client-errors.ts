@@ -5,6 +5,10 @@ import { RivuletError, type CallOptions, type Client } from "../../edge/client/c
 export const hasCode = (error: unknown, ...codes: readonly string[]): boolean =>
   error instanceof RivuletError && codes.includes(error.code);
 
+/** Of a write, of which nothing counts. */
+export const lacksTopic = (error: unknown): error is RivuletError =>
+  hasCode(error, "unknown_topic_or_partition") && (error as RivuletError).sideEffects === "none";
+
 /** For catch(): null for that code. */
 export function unless(code: RivuletError["code"]) {
   return (error: unknown): null => {

@@ -200,18 +200,6 @@ test("strangers' records among a source's offsets neither stop a reset nor name 
   expect(stored.all()).toEqual([]);
 });
 
-test("a commit makes a deleted topic of offsets anew as a compacted one", async () => {
-  await using broker = await startBroker();
-  const client = connect(broker.url);
-  const stored = new StoredOffsets(client, "a");
-  const record = stored.record({}, { position: 1 });
-  await stored.create();
-  await client.admin.deleteTopic(record.topic);
-  await client.atomically([record]);
-  const { configs } = await client.admin.describeTopic(record.topic);
-  expect(configs["cleanup.policy"]).toBe("compact");
-});
-
 test("a sink's offsets stay where they are if the change cannot be counted", async () => {
   await using broker = await startBroker();
   const client = connect(broker.url);

@@ -422,6 +422,25 @@ test.concurrent(
   },
 );
 
+test.concurrent("a source makes its deleted topics anew as they were", async () => {
+  const log = join(files.path, "anew.log");
+  writeFileSync(log, "one\n");
+  const wanted = { topic: "anew", "topic.creation.default.retention.ms": -1 };
+  await put("anew", { "connector.class": "file-source", file: "anew.log", ...wanted });
+  await task("anew", ({ report }) => report["records"] === 1);
+  const topics = Object.entries({
+    anew: { "retention.ms": "-1" },
+    "__connect_offsets.anew": { "cleanup.policy": "compact" },
+  });
+  for (const [topic] of topics) expect((await ask(`DELETE /v1/topics/${topic}`)).status).toBe(200);
+  appendFileSync(log, "two\n");
+  await task("anew", ({ report }) => report["records"] === 2);
+  for (const [topic, configs] of topics)
+    expect((await ask(`GET /v1/topics/${topic}`)).json).toMatchObject({ configs });
+  expect(await broker.read("anew")).toHaveLength(1);
+  await ask("DELETE /connectors/anew");
+});
+
 test.concurrent("datagen writes Avro through the node's own registry", async () => {
   const avro = "io.confluent.connect.avro.AvroConverter";
   await put("a b/c", {

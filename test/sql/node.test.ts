@@ -61,6 +61,25 @@ test("of nodes that make one name at once, one succeeds; other names are all mad
   expect(await all[2].rows("SHOW QUERIES")).toHaveLength(1);
 }, 120_000);
 
+test("a query and INSERT fail while their topic is deleted, and no result is lost", async () => {
+  await using broker = await startBroker();
+  const sql = sqlAt(broker.url);
+  const { admin } = connect(broker.url);
+  await sql.rows(`${orders} ${revenue}`);
+  await admin.deleteTopic("REVENUE");
+  await sql.rows(insert("'ann', 5"));
+  await eventually(
+    () => sql.rows("SHOW QUERIES"),
+    (rows) => /"REVENUE".*cleanup.policy=compact/.test(String(rows)),
+  );
+  await admin.createTopic("REVENUE");
+  await sql.until("SELECT total FROM revenue", [[5]]);
+  await admin.deleteTopic("orders");
+  expect(await sql.rows(insert("'ann', 1")).catch(String)).toMatch(
+    /unknown_topic_or_partition: Unknown topic "orders".*former partitions/,
+  );
+}, 120_000);
+
 test("a query is paused, resumed and dropped; its name then starts from nothing, and nothing is left behind", async () => {
   await using broker = await startBroker();
   const sql = sqlAt(broker.url);

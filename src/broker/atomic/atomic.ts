@@ -33,6 +33,8 @@ export interface AtomicCommit {
   /** At most one a partition. */
   readonly conditions?: readonly Condition[] | undefined;
   readonly fence?: Fence | undefined;
+  /** false: a missing topic is refused. */
+  readonly createTopics?: boolean | undefined;
   /** Not together with a fence. */
   readonly idempotency?: Omit<Idempotency, "partitionCount" | "knownCount"> | undefined;
   /** No step is tried again after so long. */

@@ -5,6 +5,7 @@
 // The order matters: once the fence is raised no former owner can commit, so the offsets that are read then are final.
 
 import type { AtomicRecord, Fence } from "../../../edge/client/client.ts";
+import { lacksTopic } from "../../jobs/client-errors.ts";
 import type { Task } from "../../jobs/task.ts";
 import { nextTurn, sleep } from "../../world.ts";
 import { offsetsTopicOf } from "../connector-spec.ts";
@@ -89,12 +90,11 @@ export class SourceSession {
 
   /** A record that its topic refuses is one that cannot be stored. An offset is never left out. */
   async #commit(records: readonly AtomicRecord[], fence: Fence): Promise<void> {
-    const { client, spec } = this.#task;
+    const { spec } = this.#task;
     const progress: Progress = this.#progress;
     for (let left = records; left.length > 0;) {
       try {
-        await client.atomically(left, { fence });
-        return;
+        return await this.#write(left, fence);
       } catch (thrown) {
         const refused = refusedAmong(left, thrown);
         for (const [{ topic }, error] of refused) {
@@ -103,6 +103,22 @@ export class SourceSession {
         }
         left = left.filter((one) => !refused.has(one));
       }
+    }
+  }
+
+  /** Made by the commit, a deleted topic would get the cluster's defaults, under which rows and offsets expire. */
+  async #write(records: readonly AtomicRecord[], fence: Fence): Promise<void> {
+    const { client, spec } = this.#task;
+    try {
+      await client.atomically(records, { fence, createTopics: false });
+    } catch (thrown) {
+      if (!lacksTopic(thrown)) throw thrown;
+      const topics = new Set(records.map(({ topic }) => topic));
+      topics.delete(offsetsTopicOf(spec.name));
+      for (const topic of topics) await this.#meet(topic);
+      await this.#offsets.create();
+      const createTopics = [...topics].some((one) => creationOf(this.#instance.raw, one) === null);
+      await client.atomically(records, { fence, createTopics });
     }
   }
 

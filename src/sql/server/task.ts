@@ -8,7 +8,7 @@ import { persistentGraph } from "../run.ts";
 import { environmentOf } from "./environment.ts";
 import { exportTexts, type ExportQuestion } from "./exports.ts";
 import { appOf } from "./stored-catalogue.ts";
-import { runStatements, type WorkerQuestion } from "./worker-statements.ts";
+import { adviseCompaction, runStatements, type WorkerQuestion } from "./worker-statements.ts";
 
 export async function run(task: Task): Promise<void> {
   const spec = task.spec as JobSpec<PersistentQuery>;
@@ -17,6 +17,7 @@ export async function run(task: Task): Promise<void> {
     ...task,
     ...persistentGraph(spec.config, environment),
     app: appOf(spec),
+    createTopics: false,
     changes: environment.changes,
     onError: environment.onError,
     report(report) {
@@ -27,7 +28,7 @@ export async function run(task: Task): Promise<void> {
         yield "started";
       });
     },
-  });
+  }).catch(adviseCompaction);
 }
 
 export function transient(question: unknown, context: TaskContext): AsyncIterable<unknown> {

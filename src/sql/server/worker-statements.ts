@@ -4,7 +4,8 @@
 //
 //   planned --(rights)--> topics and schemas are made; prepared --(the write)--> topics are deleted; done
 
-import { findTopic, unless } from "../../jobs/client-errors.ts";
+import { Fault } from "../../errors.ts";
+import { findTopic, lacksTopic, unless } from "../../jobs/client-errors.ts";
 import type { TaskContext } from "../../jobs/task.ts";
 import { subjectPath } from "../../records/schema-id.ts";
 import { registryOf } from "../../streams/runtime/registry-calls.ts";
@@ -121,7 +122,9 @@ class Runner {
         };
         break;
       case "insert": {
-        const { length } = await client.atomically(await plan.records(world.now()), { signal });
+        const records = await plan.records(world.now());
+        const options = { createTopics: false, signal };
+        const { length } = await client.atomically(records, options).catch(adviseCompaction);
         yield {
           type: "done",
           text,
@@ -227,4 +230,11 @@ function commandIdOf(statement: Statement): string {
   } = statement as { source?: string; name?: string; target?: string };
   const action = /^(?:drop|alter)/.exec(statement.kind)?.[0] ?? "create";
   return target === undefined ? `${source}/\`${name}\`/${action}` : `stream/\`${target}\`/create`;
+}
+
+/** For catch(). No write of SQL makes a deleted topic anew: with the cluster's defaults, a table's rows would expire. */
+export function adviseCompaction(error: unknown): never {
+  if (!lacksTopic(error)) throw error;
+  const detail = `${error.problem?.detail}. Give it its former partitions, and a table's also cleanup.policy=compact`;
+  throw new Fault("unknown_topic_or_partition", detail);
 }

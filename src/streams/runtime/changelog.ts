@@ -47,6 +47,8 @@ export interface Shard {
   readonly app: string;
   readonly shard: number;
   readonly shards: number;
+  /** false: a commit to a missing output topic is refused. */
+  readonly createTopics?: boolean;
 }
 
 export class Changelog {
@@ -59,6 +61,7 @@ export class Changelog {
   readonly #client: Client;
   readonly #world: World;
   readonly #fenceId: string;
+  readonly #createTopics: boolean | undefined;
   readonly #size = new PageSize(pageBytes);
   #fence: Fence | null = null;
   /** Where the next commit must begin. A recovery fences nobody, so an owner would else build on lost epochs. */
@@ -66,10 +69,11 @@ export class Changelog {
   /** Of the last page or commit, either of which meets a jump; monotonic ms. */
   #askedAt = 0;
 
-  constructor({ client, world, app, shard }: Shard, topic: Topic) {
+  constructor({ client, world, app, shard, createTopics }: Shard, topic: Topic) {
     this.#client = client;
     this.#world = world;
     this.#fenceId = namesOf(app).fence(shard);
+    this.#createTopics = createTopics;
     this.topic = topic.name;
     this.topicId = topic.topicId;
     this.restoredAt = topic.restoredAt;
@@ -126,7 +130,8 @@ export class Changelog {
       return (this.#end = receipts.at(-1)!.offset + 1);
     }
     const own = rows.map(({ key, value }) => ({ topic, partition, key, value }));
-    const options = { fence, conditions: [{ topic, partition, expectedOffset }], signal };
+    const conditions = [{ topic, partition, expectedOffset }];
+    const options = { fence, conditions, createTopics: this.#createTopics, signal };
     const receipts = await this.#client.atomically([...outputs, ...own], options);
     const markerOffset = receipts.at(-1)!.offset + 1;
     // Should a marker be written twice, the next commit is refused, and reading finds the end.

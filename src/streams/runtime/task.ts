@@ -22,7 +22,11 @@ import { StateFile } from "./state-file.ts";
 import type { ViewLayout } from "./view-row.ts";
 
 export interface TaskOptions
-  extends Processing, Pick<AppSettings, "shards" | "onError">, Pick<RunOptions, "report"> {
+  extends
+    Processing,
+    Pick<AppSettings, "shards" | "onError">,
+    Pick<RunOptions, "report">,
+    Pick<Shard, "createTopics"> {
   /** Names its topics, groups and fences: see namesOf(). */
   readonly app: string;
   /** Default 0. */
