@@ -5,6 +5,7 @@ import { Instances } from "../../edge/server/compat/kafka-rest/instances.ts";
 import { partitionsPerStep } from "../../edge/server/steps.ts";
 import { granted, refuse } from "../../src/errors.ts";
 import { startCluster } from "../../src/testing/index.ts";
+import { until } from "../node/cluster-processes.ts";
 import { proxyAt, typeOf } from "./rest.ts";
 
 const cluster = await startCluster({ nodes: 1 });
@@ -87,30 +88,28 @@ test("an assigned topic that is deleted during a poll fails no request about the
   expect(statuses).toEqual([200, 204, 200]);
 });
 
-test("records do not come again while their auto commit waits for a coordinator", async () => {
+test("a stalled auto commit brings no record again, and undoes no later seek", async () => {
   await produce("stalled", 1, 2);
-  const own = await instance("stalled");
-  await own.ask("POST /assignments", { partitions: [{ topic: "stalled", partition: 0 }] });
+  const [own, next] = [await instance("stalled"), await instance("stalled")];
+  for (const one of [own, next])
+    await one.ask("POST /assignments", { partitions: [{ topic: "stalled", partition: 0 }] });
   await own.ask("POST /positions/beginning");
-  spyOn(broker.groups, "ask").mockImplementationOnce(() => new Promise<never>(() => {}));
-  expect([await own.values("max_bytes=1"), await own.values()]).toEqual([[1], [2]]);
-  await own.ask("DELETE ");
-}, 30_000);
-
-test("a seek does not wait for a stalled auto commit, which undoes no later seek", async () => {
-  await produce("undone", 1, 2);
-  const own = await instance("undone");
-  await own.ask("POST /assignments", { partitions: [{ topic: "undone", partition: 0 }] });
   const real = broker.groups.ask.bind(broker.groups);
-  const [back, mended] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-  const asked = spyOn(broker.groups, "ask");
-  asked.mockImplementationOnce((...args) => back.promise.then(() => real(...args)));
-  await own.ask("POST /positions/end");
+  const landed = Promise.withResolvers<void>();
+  let isDeleted = false;
+  spyOn(broker.groups, "ask").mockImplementationOnce(async (...args) => {
+    const { calls } = spyOn(Instances.prototype, "put").mock;
+    // Four renewals outlast the wait for a node that has died.
+    const isOutlasted = () => calls.filter(([one]) => one.isHandingOut).length >= 4;
+    await until("the end of the stall", async () => isDeleted || isOutlasted());
+    return await real(...args).finally(landed.resolve);
+  });
+  expect([await own.values("max_bytes=1"), await own.values()]).toEqual([[1], [2]]);
   await own.ask("POST /positions/beginning");
-  asked.mockImplementationOnce((...args) => real(...args).finally(mended.resolve));
-  back.resolve();
-  await mended.promise;
-  expect((await own.ask("GET /offsets")).body["offsets"]).toMatchObject([{ offset: 0 }]);
+  await own.ask("DELETE ");
+  isDeleted = true;
+  await landed.promise;
+  expect(await next.values("timeout=0")).toEqual([1, 2]);
 }, 30_000);
 
 test("a poll during a seek's auto commit overtakes neither", async () => {
@@ -130,7 +129,7 @@ test("a poll during a seek's auto commit overtakes neither", async () => {
   await own.ask("POST /positions", { offsets: [{ ...place, offset: 1 }] });
   expect(await polled).toEqual([2]);
   await landed.promise;
-  await own.untilCommitted(2);
+  expect((await own.ask("GET /offsets")).body["offsets"]).toMatchObject([{ offset: 2 }]);
 });
 
 async function subscribed(name: string) {

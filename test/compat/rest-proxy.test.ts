@@ -232,8 +232,7 @@ test.each([true, false])("auto commit %p: positions that move without records", 
   const own = await reader(topic, { "auto.offset.reset": "latest", "auto.commit.enable": isOn });
   async function expectCommitted(offset: number) {
     expect(await own.values("timeout=0")).toEqual([]);
-    if (isOn) await own.untilCommitted(offset);
-    else expect((await own.ask("GET /offsets")).body).toEqual({ offsets: [] });
+    expect((await own.ask("GET /offsets")).body["offsets"]).toMatchObject(isOn ? [{ offset }] : []);
   }
   await expectCommitted(3);
   await produce(topic, 4);

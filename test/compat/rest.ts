@@ -1,7 +1,5 @@
 // Short ways to ask the REST Proxy's API in tests.
 
-import { until } from "../node/cluster-processes.ts";
-
 export interface Told<T> {
   readonly status: number;
   readonly body: T;
@@ -48,13 +46,7 @@ export function proxyAt(urls: () => readonly string[], key?: string) {
     const records = async (query = "timeout=10000") =>
       (await own<ProxyRecord[]>(`GET /records?${query}`)).body;
     const values = async (query?: string) => (await records(query)).map(({ value }) => value);
-    // No request waits long for its auto commit.
-    const untilCommitted = (offset: number) =>
-      until(`the commit of ${offset}`, async () => {
-        const { body } = await own<{ offsets: { offset: number }[] }>("GET /offsets");
-        return body.offsets.at(0)?.offset === offset;
-      });
-    return { path, ask: own, records, values, untilCommitted };
+    return { path, ask: own, records, values };
   }
 
   function produce(topic: string, ...values: unknown[]) {

@@ -112,18 +112,18 @@ class Polling {
     const page = await this.#read(instance, standing.held);
     const read = page.held.map((one) => ({ ...one, offset: one.next }));
     const mended = await this.#mended(instance, page, standing.held);
-    const held = moved(standing.held, [...read, ...mended]);
+    const behind = { ...standing, held: moved(standing.held, [...read, ...mended]) };
     if (page.records.length === 0) {
-      await this.#note(instance, { ...standing, held });
+      await this.#note(instance, behind);
       return null;
     }
-    const topics = new Set(held.map(({ topic }) => topic));
+    const topics = new Set(behind.held.map(({ topic }) => topic));
     granted(http.lapsed() ?? http.forbiddenTopics("read", topics));
     if (http.context.request.signal.aborted) return null;
     const handing = await consumer.replace(instance, { isHandingOut: true });
     if (handing === undefined) return null;
     return handedOut(`[${page.records.join(",")}]`, {
-      sent: () => consumer.settle(handing, { ...standing, held }),
+      sent: () => consumer.settle({ ...handing, token: consumer.tokenOf(behind) }, behind),
       broken: () => consumer.replace(handing, { isHandingOut: false }),
     });
   }

@@ -26,7 +26,7 @@ import {
 } from "./instances.ts";
 import { existing, keyOf, type KnownPlace } from "./places.ts";
 
-/** How long a request waits to hear that the answer before it has gone out, ms; then those records count as not delivered. */
+/** How long a request waits for one revision with `isHandingOut`, ms; then it goes on from the positions that are stored. */
 const handOutMsMax = 3_000;
 
 export interface PlacedOffset extends KnownPlace {
@@ -104,11 +104,12 @@ export class Consumer {
     return await (await instancesOf(this.http)).put({ ...before, ...changes }, before.revision);
   }
 
-  /** `decide` is called again if another request came first. */
-  async change(decide: (instance: Instance) => Partial<Instance> | Promise<Partial<Instance>>) {
+  /** replace() or move(). `decide` is called again if another request came first. */
+  async change(decide: (instance: Instance) => Promise<Partial<Instance> | Standing>) {
     for (;;) {
       const before = await this.get();
-      if ((await this.replace(before, await decide(before))) !== undefined) return;
+      const next = await decide(before);
+      if (await ("held" in next ? this.move(before, next) : this.replace(before, next))) return;
     }
   }
 
@@ -146,23 +147,16 @@ export class Consumer {
     return after?.isHandingOut ? ((await this.settle(after, standing)) ?? after) : after;
   }
 
-  /** Ends `isHandingOut`. The commit comes first: the next request may commit later positions, or give a partition away. */
+  /** Stores the instance, whose token is that of `standing`, and ends `isHandingOut` behind the auto commit: the next request may
+   *  commit later positions, or give a partition away. While the commit lasts, new revisions keep that request waiting. */
   async settle(instance: StoredInstance, standing: Standing) {
-    await this.#autoCommit(instance, standing);
-    return await this.replace(instance, { token: this.tokenOf(standing), isHandingOut: false });
-  }
-
-  /** A slow commit goes on unawaited: else the next request would take records for undelivered. */
-  async #autoCommit(instance: Instance, standing: Standing): Promise<void> {
     const over = this.#commitIfAuto(instance, standing).then(() => true);
-    if (await within(this.http.services.world, handOutMsMax / 2, over)) return;
-    // It may land behind the commit of a later position.
-    const mend = async () => {
-      const now = await this.get();
-      if (now.token !== this.tokenOf(standing))
-        await this.#commitIfAuto(now, await this.standingOf(now));
-    };
-    void over.then(mend).catch(refusalOf);
+    let last: StoredInstance | undefined = instance;
+    while (last?.isHandingOut) {
+      const isOver = await within(this.http.services.world, handOutMsMax / 3, over);
+      last = await this.replace(last, { isHandingOut: !isOver });
+    }
+    return last;
   }
 
   /** As with Kafka's consumer nobody hears of a failure: the next commit covers these positions too. */

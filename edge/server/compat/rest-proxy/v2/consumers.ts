@@ -230,17 +230,16 @@ async function move(
 ) {
   const consumer = consumerOf(call);
   granted(await takeGroupTurn(call.http, weightOfPartitions(named.length)));
-  for (;;) {
-    const instance = await consumer.get();
+  await consumer.change(async (instance) => {
     const standing = await consumer.standingOf(instance);
     const own = await consumer.assignmentOf(instance);
     const keys = new Set(own.map(keyOf));
     const strange = named.find((one) => !keys.has(keyOf(one)));
     if (strange !== undefined)
       fail("illegal_state", `Illegal state: ${keyOf(strange)} is not assigned to the instance`);
-    const held = moved(standing.held, await targets(own));
-    if (await consumer.move(instance, { ...standing, held })) return reply(call.http);
-  }
+    return { ...standing, held: moved(standing.held, await targets(own)) };
+  });
+  return reply(call.http);
 }
 
 async function getRecords(call: RestCall) {
