@@ -181,7 +181,8 @@ export class LogTable {
   #part(log: ReplicaLog, row: RowFacts, place: RowPlace): void {
     const { index, baseOffset: number } = row;
     // Behind a lost part the rest of that state is of no use; the one before it stays.
-    const follows = number === 0 || log.partial?.parts.length === number;
+    const follows =
+      number === 0 || (log.partial?.index === index && log.partial.parts.length === number);
     if (this.gapped && !follows) log.partial = null;
     else log.addPart({ index, number, last: row.offsetCount === 1 }, place);
   }

@@ -180,6 +180,24 @@ test("an accepted loss leaves out a tail that was cut while it was being moved",
   expect(await salvaged(world, store.crash("power"), 3)).toEqual(entries.map(textOf));
 });
 
+test("a state whose first part is lost does not continue one that a crash left unfinished", async () => {
+  const world = new VirtualWorld(1);
+  let { store } = await written(world, [...tails["two entries"], ["commit", 3]]);
+  let journal = await open(world, store);
+  const save = (index: number, number: number) => {
+    const state = { index: logIndex(index), number, last: number === 1, bytes: Uint8Array.of(7) };
+    return world.until(journal.enqueue({ replica, state }));
+  };
+  for (const number of [0, 1]) await save(1, number);
+  await save(2, 0);
+  journal = await open(world, (store = store.crash("power")));
+  for (const number of [0, 1]) await save(3, number);
+  const harmed = store.crash("power");
+  harmed.flushes().at(-2)!.garble();
+  const found = (await open(world, harmed)).state(replica);
+  expect(found).toMatchObject({ lastIndex: 3, snapshotIndex: 1 });
+});
+
 /** As wholeEntries() after an accepted loss, without the jump of offsets. */
 async function salvaged(world: VirtualWorld, store: SimulatedStore, first: number) {
   const { disk, segments } = store;
