@@ -250,18 +250,21 @@ export class Compactor {
     }
   }
 
-  /** First index behind sealedIndex that segments do not have whole either. */
+  /** Behind the last of those entries that segments have whole. What they lack before it is noted as damage. */
   async #sealedEnd(log: ReplicaLog): Promise<number> {
     const endIndex = unplacedEnd(log);
-    let index = log.rows.first;
-    while (index < endIndex) {
+    const lacking: DamagedRange[] = [];
+    let end = log.rows.first;
+    for (let index = end; index < endIndex;) {
       const from = { index };
       const read = { ...log.sealedName, from, endIndex, maxBytes: pageBytes, dataOnly: false };
       const { nextIndex, damage } = await this.#parts.segments.read(read);
-      if (damage !== null || nextIndex <= index) return nextIndex;
-      index = nextIndex;
+      if (nextIndex > index) end = nextIndex;
+      if (damage !== null) lacking.push(damage);
+      index = Math.max(index + 1, damage === null ? nextIndex : damage.lastIndex + 1);
     }
-    return index;
+    for (const range of lacking) if (range.lastIndex < end) log.noteDamage(log.boundHole(range));
+    return end;
   }
 
   /** One opening at a time: a pass or a peer's blocks may ask for it beside the compactor's own step. */

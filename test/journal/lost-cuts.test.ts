@@ -4,6 +4,7 @@
 import { expect, test } from "bun:test";
 
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
+import { rowKinds } from "../../src/journal/control-rows.ts";
 import type { Journal, LogEntry } from "../../src/journal/journal.ts";
 import { damageAt } from "../../src/journal/lost-entries.ts";
 import { flatFile } from "../../src/journal/memory-store.ts";
@@ -196,6 +197,21 @@ test("a state whose first part is lost does not continue one that a crash left u
   harmed.flushes().at(-2)!.garble();
   const found = (await open(world, harmed)).state(replica);
   expect(found).toMatchObject({ lastIndex: 3, snapshotIndex: 1 });
+});
+
+test("where the note of a seal is lost, what segments have behind a hole is not called lost", async () => {
+  const world = new VirtualWorld(1);
+  const { store, logs } = await written(world, [...tails["many records"], ["commit", 4]]);
+  store.flip({ log: replica, index: 2 });
+  await open(world, store);
+  await world.run(2_000);
+  const harmed = store.crash("power");
+  for (const { heads, garble } of harmed.flushes())
+    if (heads.some(({ kind }) => kind === rowKinds.sealed)) garble();
+  const journal = await open(world, harmed);
+  const whole = logs.at(-1)!.flatMap(({ index, text }) => (index === 2 ? [] : text));
+  expect(await world.until(wholeEntries(journal, 1))).toEqual(whole);
+  expect(damageAt(journal.state(replica), 2)).toMatchObject({ baseOffset: 1, offsetCount: 1 });
 });
 
 /** As wholeEntries() after an accepted loss, without the jump of offsets. */
