@@ -78,8 +78,5 @@ function sameState(a: ConfState, b: ConfState): boolean {
 }
 
 function sameIds(a: readonly number[], b: readonly number[]): boolean {
-  return (
-    a.length === b.length &&
-    a.toSorted((x, y) => x - y).every((id, at) => id === b.toSorted((x, y) => x - y)[at])
-  );
+  return a.toSorted((x, y) => x - y).join() === b.toSorted((x, y) => x - y).join();
 }
