@@ -253,8 +253,8 @@ export const lostWriteMutants: readonly Mutant[] = [
   {
     id: "a start names a log's lost front from offset 0",
     file: "src/journal/compactor.ts",
-    find: "log.boundHole(range)",
-    replace: "range",
+    find: "log, log.boundHole(range)",
+    replace: "log, range",
     test: "test/journal/promises.test.ts",
   },
   {
