@@ -230,6 +230,13 @@ describe("static members", () => {
     expect(joined(start("cem", ["a", "b", "c"])).generation).toBe(2);
   });
 
+  test("do not lose their instance to a member that was given an id without one", () => {
+    const club = new Club();
+    join(club, "a-1", { instanceId });
+    club.ask("joinGroup", { newMemberId: "b", mustKnowId: true });
+    expect(club.refused("joinGroup", { memberId: "b", instanceId })).toBe("fenced_instance_id");
+  });
+
   test("are removed by their instance alone", () => {
     const club = new Club();
     join(club, "a-1", { instanceId });

@@ -38,7 +38,7 @@ export function joinClassicGroup(
   const refusal = refusalOf(turn, group, request);
   if (refusal !== null) turn.answer(ticket, refusal);
   else if (request.memberId === "") joinNew(turn, group, request, ticket);
-  else if (group.expected.has(request.memberId))
+  else if (request.instanceId === null && group.expected.has(request.memberId))
     addMember(turn, group, { ...request, newMemberId: request.memberId }, ticket);
   else joinAgain(turn, group, request, ticket);
 }
