@@ -8,6 +8,7 @@ import type { World } from "../world.ts";
 export class WaitRoom {
   readonly #waitersMax: number;
   readonly #waiters = new Set<Waiter>();
+  #isClosed = false;
 
   constructor(waitersMax: number) {
     this.#waitersMax = waitersMax;
@@ -25,11 +26,13 @@ export class WaitRoom {
     if (this.#waiters.size >= this.#waitersMax) return null;
     const waiter = new Waiter(world, { ...wait, left: () => this.#waiters.delete(waiter) });
     this.#waiters.add(waiter);
+    if (this.#isClosed) waiter.end();
     return waiter;
   }
 
-  /** Ends every wait: the node stops. */
+  /** Ends every wait, also those that begin later: the node stops. */
   close(): void {
+    this.#isClosed = true;
     for (const waiter of this.#waiters) waiter.end();
   }
 }

@@ -96,6 +96,15 @@ test("close() answers what is under way before it ends", async () => {
   ]);
 });
 
+test("close() ends a fetch that was about to wait", async () => {
+  const { broker } = await startNode();
+  must(await broker.topics.create({ name: "t" }));
+  await broker.records.produce(produce("t", batchOf("a")));
+  const fetching = broker.records.fetch({ ...fetchOf("t", at(0, 1)), maxWaitMs: 3_600_000 });
+  await broker.close();
+  expect(await fetching).toMatchObject({ partitions: [{ batches: [] }] });
+});
+
 test("the controller's log is cut behind a snapshot, and a restart brings every topic back", async () => {
   const node = await startNode();
   const names = Array.from({ length: 1_100 }, (_, i) => `topic-${i}`);
