@@ -28,6 +28,7 @@ import {
   faultOfLineEnds,
   headEndOf,
   isKafka,
+  onlyHttp11,
   parseHead,
   type HeadFault,
   type RequestHead,
@@ -103,6 +104,8 @@ export class Connection implements Member {
   #state: "open" | "ending" | "closed" = "open";
   /** The caller sends no more. */
   #isHalfClosed = false;
+  /** A head was refused, so nobody knows how much follows it. */
+  #isRefused = false;
   /** Of the request under way, as far as it is worth counting. */
   #headBytes = 0;
   /** Callers send the same head again and again. */
@@ -289,7 +292,7 @@ export class Connection implements Member {
     if (this.#state === "closed") return;
     this.counted();
     const maySend = this.#body?.isWhole === false || this.#live?.receive !== undefined;
-    const lingers = maySend && !this.#isHalfClosed;
+    const lingers = (maySend || this.#isRefused) && !this.#isHalfClosed;
     // Under TLS and on Deno the runtime may still hold the end of the answer. It closes the socket when that is sent.
     this.dueAt = this.#parts.now() + (lingers ? waits.lingerMs : waits.unreadMs);
     if (lingers) this.#wire.shutdown();
@@ -432,6 +435,7 @@ export class Connection implements Member {
     this.#body = body;
     const exchange = new Exchange(head, body, this);
     this.#exchange = exchange;
+    if (this.#isHalfClosed) exchange.leave();
     const answering = this.#parts.answer(exchange);
     if (!(answering instanceof Promise)) return this.#send(exchange, answering);
     void answering.then((answer) => this.#send(exchange, answer));
@@ -568,11 +572,10 @@ export class Connection implements Member {
     const framing = Buffer.byteLength(body);
     const head = headOf(answer, { framing, keep: false, date: this.#parts.date.text });
     this.#outbox.writeAnswer(head, body, framing);
+    this.#isRefused = true;
     this.close();
   }
 }
-
-const onlyHttp11 = "This port speaks HTTP/1.1";
 
 function problemText({ status, detail }: HeadFault): string {
   return `${JSON.stringify({ status, detail, code: "invalid_request" })}\n`;

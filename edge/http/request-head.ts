@@ -47,6 +47,7 @@ export function faultOfLineEnds(input: Buffer): HeadFault | null {
   return input.includes("\n\n") || input.includes("\n\r\n") ? mixedLineEnds : null;
 }
 
+export const onlyHttp11 = "This port speaks HTTP/1.1";
 const mixedLineEnds = bad("Lines must end in CR LF, the empty one behind the head too");
 
 /** `text`: one character a byte. Cost: about 150 ns a line. */
@@ -61,7 +62,7 @@ export function parseHead(text: string): RequestHead | HeadFault {
   if (first === null && text.indexOf("\n") < end) return mixedLineEnds;
   if (first === null) return bad("The first line must be METHOD TARGET HTTP/1.1");
   const [, method, target, major, minor] = first;
-  if (major !== "1") return { status: 505, detail: "This port speaks HTTP/1.1" };
+  if (major !== "1") return { status: 505, detail: onlyHttp11 };
   const headers: Record<string, string> = {};
   while (end >= 0) {
     const start = end + 2;

@@ -238,6 +238,7 @@ test.each(["\n", "\r\n", "\r"])("a few %j before a request are ignored, a flood 
 test.each([
   ["has sent all has time to read the last answer", "Connection: close", waits.unreadMs],
   ["still sends is cut off soon", "Content-Length: 9000000", waits.lingerMs],
+  ["may send a body behind a refused head can read the refusal", "Expect: x", waits.lingerMs],
 ])("a caller that %s", (_, header, dueAt) => {
   const { connection } = flooded();
   connection.data(Buffer.from(`POST / HTTP/1.1\r\nHost: h\r\n${header}\r\n\r\n`));
@@ -297,4 +298,22 @@ test.each([
     await nextTurn(systemWorld);
   }
   expect(withheld).toBe(times);
+});
+
+test("a request whose caller has hung up while it waited for its turn knows of it", () => {
+  const turns: (() => void)[] = [];
+  const asked: HttpRequest[] = [];
+  const parts = partsWith({
+    answer: (request: HttpRequest) => (asked.push(request), new Promise(ignore)),
+    ...budgets(Infinity),
+    ofUsers: { dearBudget: new TurnBudget((work) => void turns.push(work), 1) },
+  });
+  const connection = new Connection(parts, { remoteAddress: "a" } as Wire);
+  connection.loggedIn();
+  parts.ofUsers.dearBudget.spend(1);
+  connection.data(Buffer.from("GET / HTTP/1.1\r\nHost: h\r\n\r\n"));
+  connection.end();
+  expect(asked).toEqual([]);
+  turns[0]();
+  expect(asked[0].signal.aborted).toBe(true);
 });
