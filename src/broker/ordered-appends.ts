@@ -29,8 +29,8 @@ import type { SecondVoter } from "./second-voter.ts";
 
 /** The line gives up this long before the request's own time is over, so that its caller hears why. */
 const answerMs = 100;
-/** One that only this node may take waits so long for an election, ms. */
-const hereMs = 1_000;
+/** A request that only this node may answer waits so long for an election, ms. */
+export const hereMs = 1_000;
 /** How long the line waits for the answers of a former leader, ms: more than any round trip, for one may never come. */
 const drainMs = 500;
 /** A partition leaves so much of what it has of the budget to the others: one without a leader would keep all of it. */

@@ -40,7 +40,7 @@ import { AdvanceWatch } from "./advance-watch.ts";
 import { LeaderFinder } from "./leader-finder.ts";
 import { askLeader, hasAdvanced, isOlder, isPassedOver } from "./log-bounds.ts";
 import type { LogParts } from "./log-parts.ts";
-import { OrderedAppends, type LogAppend } from "./ordered-appends.ts";
+import { hereMs, OrderedAppends, type LogAppend } from "./ordered-appends.ts";
 import { confirmCall, leaderIn, verbs, type Verb } from "./partition-verbs.ts";
 import { Neighbour } from "./regions/neighbour.ts";
 import { unknownLog } from "./unknown-names.ts";
@@ -49,8 +49,6 @@ import { unknownLog } from "./unknown-names.ts";
 const requestMs = 10_000;
 /** How long a local read may ask whether its offset lies within the leader's log, ms. */
 const lookMs = 1_000;
-/** How long a request that only this node may answer waits for an election, ms. */
-const hereMs = 1_000;
 
 const reads: ReadonlySet<object> = new Set([verbs.bounds, verbs.fetch, verbs.findRecord]);
 

@@ -299,25 +299,10 @@ export class PartitionServer {
     return refuse("not_leader_or_follower", detail, { members: { leader } });
   }
 
-  /** The asker's metadata may be ahead of what this node has applied: a new topic is a moment away. */
-  async #untilKnown(logId: string): Promise<void> {
-    const { assignments, controller, world } = this.#parts;
-    if (assignments.knows(logId)) return;
-    await new Promise<void>((resolve) => {
-      const over = (): void => {
-        timer.cancel();
-        stop();
-        resolve();
-      };
-      const stop = controller.onChange(() => {
-        if (assignments.knows(logId)) over();
-      });
-      const timer = world.setTimer(electionMs, over);
-    });
-  }
-
   async #hosted(logId: string): Promise<Partition | Refusal> {
-    await this.#untilKnown(logId);
+    const { assignments, controller, world } = this.#parts;
+    // The asker's metadata may be ahead of what this node has applied: a new topic is a moment away.
+    await controller.until(() => assignments.knows(logId), world, electionMs);
     try {
       return (await this.#parts.logs.host(logId)) ?? unknownLog(logId);
     } catch (thrown) {

@@ -126,7 +126,7 @@ export class Reassignments {
     if (nodes !== null) {
       const fault = this.#fault(topic, nodes, expected);
       if (fault !== null) return invalid(topic, partition, fault);
-      return isSame(nodes, expected) ? done : { partition, nodes, expected };
+      return nodes.join() === expected.join() ? done : { partition, nodes, expected };
     }
     const move = moves.find((one) => one.topic === topic.name && one.partition === partition);
     if (move?.leader === null) {
@@ -187,8 +187,4 @@ function moving({ topic, partition }: Place, report: PartitionReport | undefined
 function formerNodes({ wanted, voters, removing, leader }: MovingPartition): readonly number[] {
   const nodes = [...removing, ...wanted].filter((nodeId) => voters.includes(nodeId));
   return nodes.sort((a, b) => Number(b === leader) - Number(a === leader));
-}
-
-function isSame(a: readonly number[], b: readonly number[]): boolean {
-  return a.length === b.length && a.every((nodeId, at) => nodeId === b[at]);
 }

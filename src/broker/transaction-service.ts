@@ -84,8 +84,8 @@ export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
     async writeMarker({ topic, partition }, marker, where) {
       if (marker.producerId < 0 || marker.producerEpoch < 0)
         return refuse("invalid_request", "A marker needs a producer id and an epoch of 0 or more");
-      const log = parts.topics.byName(topic)?.log(partition) ?? null;
-      if (log === null) return unknownPartition(topic, partition);
+      const log = parts.topics.logOf(topic, partition);
+      if ("ok" in log) return log;
       const refusal = await log.admits(where);
       return refusal ?? (await log.atLeader(verbs.endTransaction, { ...marker, serial: noSerial }));
     },
@@ -98,8 +98,8 @@ async function settleDoubt(
   { topic, partition }: TopicPartition,
   ruling: Ruling,
 ): Promise<Done> {
-  const log = parts.topics.byName(topic)?.log(partition) ?? null;
-  if (log === null) return unknownPartition(topic, partition);
+  const log = parts.topics.logOf(topic, partition);
+  if ("ok" in log) return log;
   // The partition cannot tell a marker that is lost from one that is yet to come.
   const listed =
     parts.levels.refusal("the settling of transactions in doubt", 4) ??

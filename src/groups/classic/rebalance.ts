@@ -22,7 +22,7 @@ export function rebalance(turn: Turn, group: ClassicGroup, reason: string): void
 
 export function prepareRebalance(turn: Turn, group: ClassicGroup, reason: string): void {
   const { settings } = turn;
-  if (group.phase === "CompletingRebalance") refuseSyncs(turn, group, "rebalance_in_progress");
+  if (group.phase === "CompletingRebalance") refuseSyncs(turn, group);
   group.unsynced.clear();
   turn.remind("sync", group.groupId, "", null);
   const isFirst = group.phase === "Empty";
@@ -190,10 +190,13 @@ export function refuseWaiting(turn: Turn, member: ClassicMember, code: Code): vo
   member.syncing = null;
 }
 
-function refuseSyncs(turn: Turn, group: ClassicGroup, code: Code): void {
+export const rebalancing = ({ groupId }: { readonly groupId: string }) =>
+  refuse("rebalance_in_progress", `Group ${groupId} rebalances: join again`);
+
+function refuseSyncs(turn: Turn, group: ClassicGroup): void {
   for (const member of group.members.values()) {
     if (member.syncing === null) continue;
-    turn.answer(member.syncing, refuse(code, `Group ${group.groupId} rebalances again`));
+    turn.answer(member.syncing, rebalancing(group));
     member.syncing = null;
     // Its session may have run out while it waited.
     awaitHeartbeat(turn, group, member);

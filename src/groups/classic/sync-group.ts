@@ -8,7 +8,7 @@ import type { RequestOf } from "../requests.ts";
 import type { Turn } from "../turn.ts";
 import { nothing, type ClassicGroup, type ClassicMember } from "./classic-group.ts";
 import { memberOf, notMember } from "./join-group.ts";
-import { awaitHeartbeat, forgetIfEmpty, drop, named, rebalance } from "./rebalance.ts";
+import { awaitHeartbeat, forgetIfEmpty, drop, named, rebalance, rebalancing } from "./rebalance.ts";
 
 /** The member in its generation, or why not. */
 export function classicSpeaker(
@@ -68,10 +68,6 @@ function syncRefusalOf(
     return refuse("invalid_request", detail);
   }
   return tooMuchAssigned(turn, group, assignments);
-}
-
-function rebalancing({ groupId }: ClassicGroup): Refusal {
-  return refuse("rebalance_in_progress", `Group ${groupId} rebalances: join again`);
 }
 
 /** The rebalance is complete, and the log knows it. */

@@ -7,7 +7,7 @@
 // Left to others: all that does not depend on how a member speaks (consumer-heartbeat.ts, reconciliation.ts).
 
 import { refuse, type Refusal } from "../../errors.ts";
-import { named } from "../classic/rebalance.ts";
+import { named, rebalancing } from "../classic/rebalance.ts";
 import {
   consumerProtocolType,
   readSubscription,
@@ -153,7 +153,7 @@ export function syncAsClassic(
     group.target.assignmentEpoch > current.memberEpoch &&
     current.state !== memberStates.unrevoked
   )
-    return refuse("rebalance_in_progress", `Group ${groupId} rebalances: join again`);
+    return rebalancing(request);
   turn.remind("session", groupId, memberId, sessionMs(turn, groupId, member));
   // What it has to give up now it confirms by joining once more.
   const isRevoking = current.state === memberStates.unrevoked;
@@ -185,11 +185,7 @@ export function heartbeatAsClassic(
     current.memberEpoch < assignmentEpoch ||
     current.state === memberStates.unrevoked ||
     (current.state === memberStates.unreleased && !isWaiting(group, memberId, member));
-  if (!hasNextStep) return { ok: true };
-  return refuse(
-    "rebalance_in_progress",
-    `Group ${groupId} has other partitions for it: join again`,
-  );
+  return hasNextStep ? rebalancing(request) : { ok: true };
 }
 
 /** Somebody else still has a partition that it shall have. */
