@@ -5,7 +5,7 @@ import { arithmeticType, operationOf } from "./arithmetic.ts";
 import { castOf, parseDouble, unchanged, type Conversion } from "./cast.ts";
 import { commonType, typeOfInteger, widened } from "./coerce.ts";
 import type { Scope } from "./compile.ts";
-import { exactOf, rounded, typeOfNumeral } from "./decimal.ts";
+import { exactOf, rounded, typeOfNumeral, widest } from "./decimal.ts";
 import { fail } from "./errors.ts";
 import { builtIn } from "./functions/catalogue.ts";
 import type { Definition, Overload, Site } from "./functions/definition.ts";
@@ -111,7 +111,9 @@ export class Generator {
     const { overload, parameters, types, result } = chooseOverload<Made>(definition, shapes);
     const args = codes.map((code, at) => {
       const arg = types[at] ? this.cast(code, types[at]) : code;
-      if (code.constant && !arg.constant && arg.type?.kind === "DECIMAL" && !this.#scope.isStored)
+      const overflows = code.constant && !arg.constant && arg.type?.kind === "DECIMAL";
+      if (overflows && overload.compares) return this.cast(code, widest(code.type!, arg.type));
+      if (overflows && !this.#scope.isStored)
         fail(
           "type_mismatch",
           `${printExpression(call.args[at])} does not fit the ${typeText(arg.type)} that ${definition.name} takes here: CAST the argument before it to a wider one`,

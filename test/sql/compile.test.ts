@@ -94,7 +94,11 @@ test.each(
   IFNULL(NULLIF(price, 12.5), -99) ==> -99.00
   IFNULL(NULLIF(price, 12.5), 100) ==> type_mismatch
   COALESCE(NULLIF(price, 12.5), -100.5, 1) ==> type_mismatch
-  ARRAY_CONTAINS(ARRAY[price, NULL], 100) ==> type_mismatch
+  ARRAY_CONTAINS(ARRAY[price, NULL], 100) ==> false
+  ARRAY_CONTAINS(ARRAY[1.5], 100.5) ==> false
+  ARRAY_CONTAINS(ARRAY[price], 1250) ==> false
+  ARRAY_REMOVE(ARRAY[price, NULL], -100) ==> [12.50, null]
+  NULLIF(price, 125.0) ==> 12.50
   CASE WHEN no_bool THEN price ELSE 100 END ==> 100.00
   IFNULL(no_int, 'a') ==> type_mismatch
   NO_SUCH(1) ==> unknown_function

@@ -47,6 +47,7 @@ export const collections = [
   }),
   scalar("ARRAY_CONTAINS", "Whether the value is among the items.", {
     "items ARRAY<T>, value T -> BOOLEAN": {
+      compares: true,
       takesNulls: true,
       ...byIdentity(
         (identity) => (items: List | null, value: Value) =>
@@ -89,6 +90,7 @@ export const collections = [
   scalar("ARRAY_MIN", "The least item that is not null.", { "items ARRAY<T> -> T": extreme(-1) }),
   scalar("ARRAY_REMOVE", "Without the items that equal the value.", {
     "items ARRAY<T>, value T -> ARRAY<T>": {
+      compares: true,
       takesNulls: true,
       ...byIdentity((identity) => (items: List | null, value: Value) => {
         const unwanted = identity(value);

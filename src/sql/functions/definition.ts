@@ -41,6 +41,8 @@ export interface Fold<State = Value> {
 export interface Recipe<Made> {
   /** Of a scalar or table function: without it, a null argument gives null and nothing is called. */
   readonly takesNulls?: boolean;
+  /** Its last argument is only compared, so a literal there may be too large for the DECIMAL before it. */
+  readonly compares?: boolean;
   /** For a result whose type the signature cannot say, as a DECIMAL's precision. A NULL without a type is a STRING. */
   readonly returns?: (types: readonly SqlType[]) => SqlType;
   /** May refuse the call with an SqlError. */

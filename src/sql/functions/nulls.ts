@@ -18,6 +18,7 @@ export const nulls = [
   }),
   scalar("NULLIF", "The value, or null where it equals the other.", {
     "value T, other T -> T": {
+      compares: true,
       takesNulls: true,
       make({ result }) {
         const identity = identityOf(result);
