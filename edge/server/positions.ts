@@ -266,6 +266,8 @@ export function unknownTopic(call: RouteContext, topic = call.topic): Refusal {
   const { services, context } = call;
   const refusal = services.broker.topics.describe(topic);
   if ("ok" in refusal && refusal.code !== "unknown_topic_or_partition") return refusal;
+  // A curl line would lack the key and the authority, which `rivulet` finds by itself.
+  if ("ok" in refusal && context.request.headers["authorization"] !== undefined) return refusal;
   const quoted = JSON.stringify({ name: topic }).replaceAll("'", "\\u0027");
   const detail = `Topic ${JSON.stringify(topic)} does not exist; create it: curl --json '${quoted}' ${reachedAt(context)}/v1/topics`;
   return refuse("unknown_topic_or_partition", detail);

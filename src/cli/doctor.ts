@@ -126,7 +126,8 @@ function checkPorts({ kafka, peer }: VisitedNode): Promise<readonly CheckResult[
     ["Kafka port", kafka, "Kafka's clients are sent there: see its firewall and --kafka-advertise"],
     [
       "peer port",
-      peer,
+      // The nodes of the demo and of tests share a process, and have none.
+      peer?.startsWith("memory:") ? null : peer,
       "Fine if this machine is outside the nodes' network; else see its firewall",
     ],
   ] as const;

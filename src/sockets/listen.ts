@@ -75,7 +75,7 @@ export async function bind(place: Place, world: World = systemWorld): Promise<Li
 /** Binds when it is listened. Throws what Bun throws when the port cannot be bound. */
 export function onBun({ hostname, port, allowHalfOpen }: Place): Listen {
   return <Connection extends Listener>(events: SocketEvents<Connection>) => {
-    const listener = Bun.listen<Connection>({
+    const listener = listenOnBun<Connection>({
       hostname,
       port,
       allowHalfOpen,
@@ -93,6 +93,18 @@ export function onBun({ hostname, port, allowHalfOpen }: Place): Listen {
     });
     return { port: listener.port, stop: () => listener.stop(false) };
   };
+}
+
+/** Bun's own message names the host alone. */
+function listenOnBun<Data>(options: Bun.TCPSocketListenOptions<Data>): Bun.TCPSocketListener<Data> {
+  try {
+    return Bun.listen(options);
+  } catch (thrown) {
+    const fault = thrown as NodeJS.ErrnoException;
+    if (fault.code === "EADDRINUSE")
+      fault.message = `Cannot listen on ${options.hostname}:${options.port}: the port is taken`;
+    throw fault;
+  }
 }
 
 /** Binds now. Rejects with what node:net says when the port cannot be bound; listen in the same turn. */

@@ -177,14 +177,17 @@ test("stop() ends tails and long polls and frees the port", async () => {
   expect(await fetch(`${served.url}/livez`).catch(() => "refused")).toBe("refused");
 });
 
-test("a port that is taken is told by its code", async () => {
+test("a port that is taken is told by its code and its number", async () => {
   const other = serve({
     door: node.door,
     world: systemWorld,
     host: "127.0.0.1",
     port: served.port,
   });
-  expect(await other.catch((fault: { code: string }) => fault.code)).toBe("EADDRINUSE");
+  expect(await other.catch((fault: unknown) => fault)).toMatchObject({
+    code: "EADDRINUSE",
+    message: expect.stringContaining(`127.0.0.1:${served.port}`),
+  });
 });
 
 async function page(): Promise<string> {

@@ -95,6 +95,7 @@ test(
     await expectSums("/metrics/kafka", {}, ofCluster);
     const { code, out } = await runLine(`doctor --url ${cluster.url}`);
     expect(out).toMatch(/^ok +node 3 +Kafka port/m);
+    expect(out).not.toContain("peer port");
     expect(out).toMatch(/^WARN +node 1 +file system +memory\n +-> .*--data/m);
     expect(code).toBe(0);
   },

@@ -174,3 +174,8 @@ test("commits from outside a group make few audit lines, and all are counted", a
   expect(moves).toHaveLength(101);
   expect(moves[100].data).toMatchObject({ count: 20, details: { group: "outside" } });
 }, 60_000);
+
+test("who has a key is not told to make a topic by a curl line without it", async () => {
+  const answer = await shop.send(shop.admin, "GET /v1/topics/ordres/records");
+  expect(await answer.text()).toContain("create it with: rivulet topics create");
+}, 30_000);

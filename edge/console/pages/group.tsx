@@ -31,7 +31,7 @@ import {
 } from "../parts/layout.tsx";
 import { PartitionDot } from "../parts/marks.tsx";
 import { durationSteps, Plot } from "../parts/plot.tsx";
-import { useAnswer } from "../polling.ts";
+import { useAnswer, type Answer } from "../polling.ts";
 import { v1 } from "../request.ts";
 import { sum } from "../series.ts";
 import type { Group, LagHistory, RecordPage } from "../shapes.ts";
@@ -40,9 +40,9 @@ import { may } from "../session.ts";
 export function GroupPage({ name }: { readonly name: string }) {
   const answer = useAnswer<Group>(v1(["groups", name]));
   const group = answer.value;
-  const history = useAnswer<LagHistory>(group && v1(["groups", name, "lag"]), 5_000).value;
+  const history = useAnswer<LagHistory>(group && v1(["groups", name, "lag"]), 5_000);
   if (group === null) return <Missing title={name}>{answer.problem?.message ?? "Loading"}</Missing>;
-  const rows = progressOf(group, history);
+  const rows = progressOf(group, history.value);
   const first = integerOf(param("after")) ?? 0;
   const end = first + pageRows;
   return (
@@ -50,7 +50,9 @@ export function GroupPage({ name }: { readonly name: string }) {
       <Heading group={group} />
       <Pending answer={answer} />
       <LagOverTime group={group} history={history} />
-      {(group.lagMs ?? 0) >= behindMs && <Findings group={group} rows={rows} />}
+      {(group.lagMs ?? 0) >= behindMs && !isLoading(history) && (
+        <Findings group={group} rows={rows} />
+      )}
       <Table
         label="Partitions"
         columns={partitionColumns(group)}
@@ -76,6 +78,8 @@ export function GroupPage({ name }: { readonly name: string }) {
     </div>
   );
 }
+
+const isLoading = ({ value, problem }: Answer<unknown>): boolean => (value ?? problem) === null;
 
 function Heading({ group }: { readonly group: Group }) {
   return (
@@ -108,9 +112,9 @@ function LagOverTime({
   history,
 }: {
   readonly group: Group;
-  readonly history: LagHistory | null;
+  readonly history: Answer<LagHistory>;
 }) {
-  const samples = history?.samples.filter((sample) => sample.lagMs !== null) ?? [];
+  const samples = history.value?.samples.filter((sample) => sample.lagMs !== null) ?? [];
   const hue = (lagMs ?? 0) >= lateMs ? "hue-bad" : "hue-0";
   return (
     <section class="flow">
@@ -122,14 +126,16 @@ function LagOverTime({
           {count(lag)}
           <small> {plural(lag, "record")}</small>
         </Figure>
-        {type !== "share" && (
+        {type !== "share" && !isLoading(history) && (
           <Figure title="Trend">
-            <p>{missedBy(partitions) ?? trendOf(lagMs, history)}</p>
+            <p>{missedBy(partitions) ?? trendOf(lagMs, history.value)}</p>
           </Figure>
         )}
       </dl>
       {type === "share" ? (
         <p class="plot waiting">A work queue's past lag is not kept.</p>
+      ) : isLoading(history) ? (
+        <p class="plot waiting">Loading</p>
       ) : (
         <Plot
           label="Time behind"

@@ -90,6 +90,10 @@ test("an open transaction is named where it holds up a group and the list", asyn
 
   await using tab = await visit(cluster, "groups/g");
   await tab.sees(".why", "An open transaction holds up partition 0");
+  await tab.page.route("**/lag", () => undefined);
+  await tab.page.reload();
+  await tab.sees(".plot", ["Loading"]);
+  await tab.sees(".flow dl p, .why", []);
   await tab.page.goto("topics/t");
   await tab.sees(".cut", "holds up partition 0 at offset 1");
   await tab.sees(values, ["before"]);
