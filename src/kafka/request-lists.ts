@@ -24,6 +24,17 @@ export async function distinct<T>(
   return [...firsts.values()];
 }
 
+/** Tells of an item whether another one has its key. */
+export async function findRepeated<T>(
+  items: readonly T[],
+  keyOf: (item: T) => unknown,
+  budget: Budget,
+): Promise<(item: T) => boolean> {
+  const repeats = new Map<unknown, boolean>();
+  await budget.map(items, (item) => repeats.set(keyOf(item), repeats.has(keyOf(item))));
+  return (item) => repeats.get(keyOf(item))!;
+}
+
 /** Requests name a topic in one of three ways. */
 interface NamedTopic {
   readonly name?: string;

@@ -155,3 +155,29 @@ test("an assignment that counts partitions from 1 is told so", async () => {
     topics: [{ errorCode: 39, errorMessage: expect.stringContaining("count from 0") }],
   });
 }, 30_000);
+
+const retaining = (...values: (string | null)[]) => ({
+  resourceType: 2,
+  resourceName: "orders",
+  configs: values.map((value) => ({ name: "retention.ms", value })),
+});
+
+test("an ambiguous request neither deletes a topic nor resets its configs", async () => {
+  await using broker = await startBroker();
+  await broker.createTopic("orders", { configs: { "retention.ms": "-1" } });
+  await broker.createTopic("other");
+  await using client = await WireClient.connect(broker.kafka);
+  for (const [name, body, codes] of [
+    ["AlterConfigs", { resources: [retaining("-1"), retaining()] }, [42, 42]],
+    ["AlterConfigs", { resources: [retaining("-1", "1000")] }, [42]],
+    ["AlterConfigs", { resources: [retaining(null)] }, [42]],
+    ["DeleteTopics", { topicNames: ["orders", "other", "orders"] }, [42, 0, 42]],
+  ] as const)
+    expect(await client.ask({ name, version: 1, body })).toMatchObject({
+      responses: codes.map((errorCode) => ({ errorCode })),
+    });
+  const body = { resources: [{ ...retaining(), configurationKeys: ["retention.ms"] }] };
+  expect(await client.ask({ name: "DescribeConfigs", version: 4, body })).toMatchObject({
+    results: [{ configs: [{ value: "-1" }] }],
+  });
+}, 30_000);

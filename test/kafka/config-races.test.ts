@@ -11,6 +11,7 @@ setDefaultTimeout(60_000);
 
 const resource = { resourceType: 2, resourceName: "t" };
 const budget = {
+  map: (all: unknown[], work: () => unknown) => Promise.resolve(all.map(work)),
   each: (all: unknown[], work: () => Promise<unknown>) => Promise.all(all.map(work)),
 };
 

@@ -5,7 +5,7 @@ import type { NewTopic } from "../../broker/broker.ts";
 import { describedConfig } from "../configs.ts";
 import { controllerErrorCode, errorCodes } from "../errors.ts";
 import { api, type Call } from "../api.ts";
-import { longList, shortList } from "../request-lists.ts";
+import { findRepeated, longList, shortList } from "../request-lists.ts";
 import { array, bool, int16, int32, int8, list, string, uuid, noUuid } from "../../schema/field.ts";
 import { refuseMutation } from "../throttling.ts";
 
@@ -55,13 +55,11 @@ export const createTopics = api({
     }),
   },
   handle: async ({ topics, validateOnly }, call) => {
-    const counts = new Map<string, number>();
-    await call.budget.map(topics, ({ name }) => counts.set(name, (counts.get(name) ?? 0) + 1));
+    const isRepeated = await findRepeated(topics, ({ name }) => name, call.budget);
     const answer = async (wish: Wish) => {
       const { name } = wish;
       const none = { name, topicId: noUuid, configs: [] };
-      if (counts.get(name) === 1)
-        return { ...none, ...(await create(wish, { validateOnly }, call)) };
+      if (!isRepeated(wish)) return { ...none, ...(await create(wish, { validateOnly }, call)) };
       const errorMessage = `Topic ${name} is asked for twice`;
       return { ...none, errorCode: errorCodes.invalidRequest, errorMessage };
     };

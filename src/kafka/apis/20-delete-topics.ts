@@ -3,6 +3,7 @@
 import { catchUpWith } from "../../broker/late-metadata.ts";
 import { errorCodes, errorFields } from "../errors.ts";
 import { api } from "../api.ts";
+import { findRepeated } from "../request-lists.ts";
 import { array, int16, int32, list, string, uuid, noUuid } from "../../schema/field.ts";
 import { refuseMutation } from "../throttling.ts";
 
@@ -31,14 +32,15 @@ export const deleteTopics = api({
       topicNames.length === 0
         ? topics
         : await call.budget.map(topicNames, (name) => ({ name, topicId: noUuid }));
+    const isRepeated = await findRepeated(asked, (one) => one.name ?? one.topicId, call.budget);
     return {
       responses: await call.budget.each(asked, async ({ name: given, topicId }) => {
-        if ((given === null) === (topicId === noUuid))
+        if ((given === null) === (topicId === noUuid) || isRepeated({ name: given, topicId }))
           return {
             name: given,
             topicId,
             errorCode: errorCodes.invalidRequest,
-            errorMessage: "Give either the topic's name or its id",
+            errorMessage: "Give either the topic's name or its id, once",
           };
         const caughtUp = await catchUpWith(
           call.services.broker,

@@ -1,11 +1,11 @@
 // Replaces all configs of a topic: the older way, in which what is not named goes back to its default.
 
-import { objectFrom } from "../../bytes/numeric-names.ts";
 import type { TopicDescription } from "../../broker/broker.ts";
 import { staysUnlessNamed } from "../../broker/internal-shapes.ts";
-import { alterTopicConfigs } from "../configs.ts";
+import { refuse } from "../../errors.ts";
+import { alterTopicConfigs, changesOf, operation } from "../configs.ts";
 import { api } from "../api.ts";
-import { shortList } from "../request-lists.ts";
+import { findRepeated, shortList } from "../request-lists.ts";
 import { array, bool, int16, int32, int8, string } from "../../schema/field.ts";
 
 export const alterConfigs = api({
@@ -31,27 +31,28 @@ export const alterConfigs = api({
       resourceName: string(),
     }),
   },
-  handle: async ({ resources, validateOnly }, call) => ({
-    responses: await call.budget.each(
+  handle: async ({ resources, validateOnly }, call) => {
+    const isRepeated = await findRepeated(
       resources,
-      async ({ resourceType, resourceName, configs }) => {
-        const replacing = (before: TopicDescription) => {
-          const own = before.configs.filter(({ source }) => source === "topic");
-          const changes = objectFrom([
-            ...own
-              .filter(({ name }) => !staysUnlessNamed(resourceName, name))
-              .map(({ name }) => [name, null] as const),
-            ...configs.map(({ name, value }) => [name, value] as const),
-          ]);
-          return { changes };
-        };
-        const resource = { resourceType, resourceName };
-        return {
-          ...resource,
-          ...(await alterTopicConfigs(resource, replacing, { validateOnly, call })),
-        };
-      },
-      ({ configs }) => configs.length,
-    ),
-  }),
+      (one) => `${one.resourceType} ${one.resourceName}`,
+      call.budget,
+    );
+    const answer = async (resource: (typeof resources)[number]) => {
+      const { resourceType, resourceName, configs } = resource;
+      const replacing = (before: TopicDescription) => {
+        // The second entry would reset what the first has set.
+        if (isRepeated(resource))
+          return refuse("invalid_request", `Topic ${resourceName} is changed twice`);
+        const resets = before.configs
+          .filter(({ name, source }) => source === "topic" && !staysUnlessNamed(resourceName, name))
+          .filter(({ name }) => !configs.some((one) => one.name === name))
+          .map(({ name }) => ({ name, value: null, configOperation: operation.delete }));
+        const sets = configs.map((one) => ({ ...one, configOperation: operation.set }));
+        return changesOf([...resets, ...sets], before);
+      };
+      const outcome = await alterTopicConfigs(resource, replacing, { validateOnly, call });
+      return { resourceType, resourceName, ...outcome };
+    };
+    return { responses: await call.budget.each(resources, answer, (one) => one.configs.length) };
+  },
 });
