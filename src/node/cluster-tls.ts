@@ -45,13 +45,15 @@ type Certified = { readonly ok: true; readonly cert: string } | Refusal;
 
 const renewalMs = 30 * 86_400_000;
 const checkMs = 3_600_000;
-const retryMs = 5_000;
+const lookMs = 5_000;
 
 export class ClusterTls implements PeerTls {
   /** All three are "" until they are known; after open() none is. */
   ca: string;
   cert = "";
   key = "";
+  /** The machine's clock from open() on, until the node puts here the time that it agrees on with the others. */
+  now = (): number => this.#needs.world.now();
   readonly #needs: ClusterTlsNeeds;
   readonly #folder: string;
   #authorityKey: string | null = null;
@@ -59,6 +61,7 @@ export class ClusterTls implements PeerTls {
   /** null: closed. */
   #member: Member | null = null;
   #timer: Timer | null = null;
+  #checkedAt = -Infinity;
   #warnedAt = -Infinity;
 
   /** Touches no file. */
@@ -84,6 +87,8 @@ export class ClusterTls implements PeerTls {
   /** The caller holds the folder's lock. Rejects with Fault when the node has no certificate and gets none. */
   async open(member: Member): Promise<void> {
     this.#member = member;
+    this.now = () => this.#needs.world.now();
+    this.#checkedAt = -Infinity;
     mkdirSync(this.#folder, { recursive: true });
     if (this.ca === "") await this.#makeAuthority(member);
     const caFile = authorityFile(this.#needs.dir);
@@ -91,7 +96,7 @@ export class ClusterTls implements PeerTls {
     this.#load();
     if (this.cert === "")
       await withPatience({ ...this.#needs, urls: [] }, () => this.#renew(member));
-    const checked = this.#check(member);
+    const checked = this.#watch(member);
     // Others may be slow to answer, and the old certificate may do meanwhile.
     if (this.#authorityKey !== null) await checked;
   }
@@ -105,11 +110,11 @@ export class ClusterTls implements PeerTls {
 
   /** null: the secret of that invitation lets a node join. */
   checkInvitation(state: ClusterState, secret: string): Refusal | null {
-    return invitationRefusal(state, secret, this.#needs.world.now());
+    return invitationRefusal(state, secret, this.now());
   }
 
   isIssuedTo(nodeId: number, certificate: string): boolean {
-    const leaf = trustedLeaf(certificate, this.ca, this.#needs.world.now());
+    const leaf = trustedLeaf(certificate, this.ca, this.now());
     return typeof leaf !== "string" && leaf.subject === nodeSubject(nodeId);
   }
 
@@ -120,7 +125,7 @@ export class ClusterTls implements PeerTls {
     const { issue } = await import("../tls/x509.ts");
     return {
       ok: true,
-      cert: await issue({ cert: this.ca, key }, request, this.#needs.world.now()),
+      cert: await issue({ cert: this.ca, key }, request, this.now()),
     };
   }
 
@@ -178,23 +183,27 @@ export class ClusterTls implements PeerTls {
     if (pairFault({ cert, key }, this.ca) === null) [this.cert, this.key] = [cert, key];
   }
 
+  /** The hour is the clock's, in either direction: what a wrong clock has issued must go as soon as it is set. */
+  async #watch(member: Member): Promise<void> {
+    if (Math.abs(this.now() - this.#checkedAt) >= checkMs) await this.#check(member);
+    if (this.#member === member)
+      this.#timer = this.#needs.world.setTimer(lookMs, () => void this.#watch(member));
+  }
+
   async #check(member: Member): Promise<void> {
-    const { world, log, names } = this.#needs;
-    const [now, { from, to }] = [world.now(), validityOf(this.cert)];
-    let nextMs = checkMs;
+    const { log, names } = this.#needs;
+    const [now, { from, to }] = [this.now(), validityOf(this.cert)];
     try {
       if (now < from || to - now < renewalMs || !hasNames(this.cert, names))
         await this.#renew(member);
+      this.#checkedAt = now;
     } catch (fault) {
-      nextMs = retryMs;
       if (now - this.#warnedAt >= checkMs) {
         this.#warnedAt = now;
         const expires = new Date(to).toISOString();
         log.write("warn", "Cannot renew this node's certificate yet", { expires, fault });
       }
     }
-    if (this.#member === member)
-      this.#timer = world.setTimer(nextMs, () => void this.#check(member));
   }
 
   async #renew(member: Member): Promise<void> {

@@ -226,8 +226,7 @@ async function startOnce(
     const parts: Parts = { options, world, log, slabs, levels, opened, membership, key, order };
     await openCertificates(parts, network);
     const core = await openCore(parts, network);
-    // From here on clients are served: by the time that the nodes agree on.
-    const timed = { ...parts, world: withWallClock(world, () => core.host.clock.wall()) };
+    const timed = byAgreedTime(parts, core);
     const broker = await openBroker(timed, core, begun);
     if (notGiven !== null || core.loss.hasPassedOver)
       (await loadLoss()).tellUnknownLogs(parts, core.journal, broker);
@@ -268,6 +267,13 @@ async function startOnce(
     log.write("error", "What this node holds cannot be used: it begins anew", { fault });
     return await startOnce(options, fault);
   }
+}
+
+/** Clients, invitations and certificates go by the time that the nodes agree on. */
+function byAgreedTime(parts: Parts, { host }: Core): Parts {
+  const now = () => host.clock.wall();
+  if (parts.options.clusterTls) parts.options.clusterTls.now = now;
+  return { ...parts, world: withWallClock(parts.world, now) };
 }
 
 async function keyOf(options: NodeOptions, { dir }: Opened): Promise<NodeKey | null> {

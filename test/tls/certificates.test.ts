@@ -9,13 +9,14 @@ import { newNodeKey } from "../../src/node-key.ts";
 import { AuthorityHandover } from "../../src/node/authority-handover.ts";
 import { ClusterTls } from "../../src/node/cluster-tls.ts";
 import { silentLog as log } from "../../src/node/logs.ts";
+import { startNode } from "../../src/node/node.ts";
 import { namesOf } from "../../src/cli/start-tls.ts";
 import { readOptions } from "../../src/options/values.ts";
 import { fingerprintOf, hasNames, validityOf } from "../../src/tls/certificate.ts";
 import { invitationRefusal, invitationSecret } from "../../src/tls/invitation.ts";
 import { fetchAuthority } from "../../src/tls/trust.ts";
 import type { CallHandler, Calls } from "../../src/transport/calls.ts";
-import { systemWorld, type World } from "../../src/world.ts";
+import { systemWorld, withWallClock, type World } from "../../src/world.ts";
 import { until } from "../node/cluster-processes.ts";
 import { tlsOf } from "../transport/certificates.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
@@ -79,6 +80,42 @@ test("certificates are renewed after 60 days, also when the voter was away, and 
   });
   await renamed.open(alone);
   expect([voter, renamed].map(({ cert }) => hasNames(cert, ["b.example"]))).toEqual([false, true]);
+}, 60_000);
+
+test.each([-365, 100])(
+  "what a clock has issued that was %d days off goes within seconds of its setting",
+  async (days) => {
+    const time = new VirtualWorld();
+    let now = Date.UTC(2030, 0) + days * dayMs;
+    const world = withWallClock(time, () => now);
+    const dir = join(folder, `off${days}`);
+    const tls = new ClusterTls({ world, log, names: ["a"], dir, ca: null });
+    await tls.open({ nodeId: 1, peers: () => [], ask: async () => null });
+    now -= days * dayMs;
+    await new Promise<void>((resolve) => {
+      tls.onChange(resolve);
+      time.advance(5_000);
+    });
+    expect(validityOf(tls.cert).to - now).toBe(90 * dayMs);
+  },
+  30_000,
+);
+
+test("a node judges invitations by the agreed time, not by a clock that has fallen back", async () => {
+  let lostMs = 0;
+  const world = withWallClock(systemWorld, () => Date.now() - lostMs);
+  const dir = join(folder, "behind");
+  const clusterTls = new ClusterTls({ world, log, names: ["a"], dir, ca: null });
+  const http = { host: "127.0.0.1", port: 0, loopback: true };
+  const node = await startNode({ world, http, clusterTls, storage: { dir }, version: "0" });
+  if ("heldBy" in node) throw new Error("The folder is held");
+  await using _ = { [Symbol.asyncDispose]: () => node.stop({ graceMs: 0 }) };
+  const key = newNodeKey();
+  const nodes = new Map([[1, { key: key.publicKey } as NodeState]]);
+  const state = { clusterId: "c", nodes, removedNodes: new Map<number, NodeState>() };
+  const secret = invitationSecret(state, { nodeId: 1, key }, Date.now() - dayMs);
+  lostMs = 2 * dayMs;
+  expect(clusterTls.checkInvitation(state as never, secret)?.detail).toContain("has expired");
 }, 60_000);
 
 test("a lost ca.pem does not cost the authority's key", async () => {
