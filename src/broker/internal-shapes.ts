@@ -49,6 +49,10 @@ const shapes: Readonly<Record<string, Shape>> = {
 
 export const shapeOf = (internalTopic: string): Shape => shapes[internalTopic] ?? coordinated;
 
+/** Of a topic that a write makes. With the defaults, a connector's offsets would expire. */
+export const shapeForWrite = (topic: string): Partial<Shape> =>
+  topic.startsWith("__connect_offsets.") ? table() : {};
+
 export const isCoordinated = (topic: string): boolean =>
   isInternalTopic(topic) && shapeOf(topic) === coordinated;
 

@@ -40,7 +40,7 @@ import type {
   TopicDescription,
   TopicView,
 } from "./broker.ts";
-import { refuseUncompacted, shapeOf } from "./internal-shapes.ts";
+import { refuseUncompacted, shapeForWrite, shapeOf } from "./internal-shapes.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import { unknownTopic } from "./unknown-names.ts";
 import type { Sessions } from "./sessions.ts";
@@ -305,7 +305,7 @@ export class TopicAdmin {
   /** Another creation may be faster, and a deletion faster still. */
   async #createForWrite(name: string): Promise<TopicView | Refusal> {
     for (let tries = 0; tries < createTriesMax; tries += 1) {
-      const created = await this.#create({ name });
+      const created = await this.#create({ name, ...shapeForWrite(name) });
       if (!("ok" in created)) return { ...created.view, created: true };
       const topic = this.#parts.topics.byName(name);
       if (topic !== null) return topic.view;

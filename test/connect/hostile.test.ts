@@ -1,6 +1,6 @@
 // A caller who may change connectors, and wants a stored password or a file of the node's.
 
-import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../edge/client/client.ts";
@@ -198,6 +198,17 @@ test("strangers' records among a source's offsets neither stop a reset nor name 
   await alterOffsets(client, { name: "a", spec, tasks: 1, offsets: null }, 0);
   expect((await stored.read()).offsetOf()).toBeNull();
   expect(stored.all()).toEqual([]);
+});
+
+test("a topic of offsets that is deleted during their change does not come back uncompacted", async () => {
+  await using broker = await startBroker();
+  const client = connect(broker.url);
+  const topic = "__connect_offsets.a";
+  spyOn(client, "raiseFence").mockImplementation(() => client.admin.deleteTopic(topic) as never);
+  const offsets = [{ partition: {}, offset: { position: 1 } }];
+  const asked = { name: "a", spec: { type: "source" } as never, tasks: 1, offsets };
+  await alterOffsets(client, asked, 0);
+  expect((await client.admin.describeTopic(topic)).configs["cleanup.policy"]).toBe("compact");
 });
 
 test("a sink's offsets stay where they are if the change cannot be counted", async () => {

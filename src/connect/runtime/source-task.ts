@@ -106,7 +106,7 @@ export class SourceSession {
     }
   }
 
-  /** Made by the commit, a deleted topic would get the cluster's defaults, under which rows and offsets expire. */
+  /** Made by the commit, a deleted topic would get the cluster's defaults, under which rows expire. */
   async #write(records: readonly AtomicRecord[], fence: Fence): Promise<void> {
     const { client, spec } = this.#task;
     try {
