@@ -1,6 +1,7 @@
 // What happens between two steps of one request to the REST Proxy.
 
 import { afterAll, afterEach, expect, mock, spyOn, test } from "bun:test";
+import { Consumer } from "../../edge/server/compat/kafka-rest/consumer.ts";
 import { Instances } from "../../edge/server/compat/kafka-rest/instances.ts";
 import { partitionsPerStep } from "../../edge/server/steps.ts";
 import { granted, refuse } from "../../src/errors.ts";
@@ -110,6 +111,27 @@ test("a stalled auto commit brings no record again, and undoes no later seek", a
   isDeleted = true;
   await landed.promise;
   expect(await next.values("timeout=0")).toEqual([1, 2]);
+}, 30_000);
+
+test("a seek whose caller leaves while it waits for an auto commit is not made later", async () => {
+  await produce("left", 1, 2);
+  const own = await instance("left");
+  await own.ask("POST /assignments", { partitions: [{ topic: "left", partition: 0 }] });
+  await own.ask("POST /positions/beginning");
+  const real = broker.groups.ask.bind(broker.groups);
+  const back = Promise.withResolvers<void>();
+  const asked = spyOn(broker.groups, "ask");
+  asked.mockImplementationOnce((...args) => back.promise.then(() => real(...args)));
+  await own.values("max_bytes=1");
+  const seeks = spyOn(Consumer.prototype, "change");
+  const caller = new AbortController();
+  const url = `${node.url}/compat/rest-proxy${own.path}/positions/end`;
+  void fetch(url, { method: "POST", signal: caller.signal }).catch(String);
+  await until("the seek", async () => seeks.mock.results.length > 0);
+  caller.abort();
+  await Promise.allSettled([seeks.mock.results[0].value]);
+  back.resolve();
+  expect(await own.values()).toEqual([2]);
 }, 30_000);
 
 test("a poll during a seek's auto commit overtakes neither", async () => {

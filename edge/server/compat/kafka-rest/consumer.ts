@@ -7,7 +7,8 @@
 import { hash } from "node:crypto";
 import { catchUpWith } from "../../../../src/broker/late-metadata.ts";
 import { ownerOf } from "../../../../src/authorize.ts";
-import { Fault, granted, refusalOf, stoppingFault } from "../../../../src/errors.ts";
+import { Fault, faultOf, granted, refusalOf, stoppingFault } from "../../../../src/errors.ts";
+import { givenUp, hasCallerLeft } from "../../../../src/leaving.ts";
 import { pause, within } from "../../../../src/world.ts";
 import { GroupMember, type Held } from "../../group-member.ts";
 import { auditMove } from "../../group-offsets.ts";
@@ -88,6 +89,9 @@ export class Consumer {
       if (closing.aborted) throw stoppingFault();
       if (waitedMs >= handOutMsMax) await this.replace(found, { isHandingOut: false });
       else await pause(world, 1 + waitedMs / 4, closing);
+      // Those that wait keep no order: it could undo what its caller has asked since.
+      if (await forCaller(this.http, () => hasCallerLeft(world.monotonic())))
+        throw faultOf(givenUp);
     }
   }
 
@@ -182,7 +186,7 @@ export class Consumer {
 
   /** For a membership that could not be stored: whoever deleted or unsubscribed the instance meanwhile did not know of it. */
   async leaveIfUnsubscribed(standing: Standing): Promise<void> {
-    const kind = (await this.find())?.reads.kind;
+    const kind = (await (await instancesOf(this.http)).find(this.#name))?.reads.kind;
     if (kind !== "topics" && kind !== "pattern") await this.#leave(standing);
   }
 
