@@ -136,10 +136,10 @@ export class Controller implements StateMachine {
       else await unlessAborted(controller.#catchUp(access, "new"), access.overtaken);
     }
     // It may have been met on the way: a start of the journal reads heads alone.
-    if (access !== null && controller.#isUseless) {
+    while (access !== null && controller.#isUseless) {
       await controller.#beginAnew(await controller.#replaced(access, access.overtaken));
       const arrived = await unlessAborted(controller.#arrive(), access.overtaken);
-      if (!arrived.ok)
+      if (!arrived.ok && !controller.#isSuperseded)
         throw new Fault(arrived.code, `Cannot replace the metadata: ${arrived.detail}`);
     }
     if (controller.#misfit !== null) throw controller.#misfit;
@@ -343,10 +343,13 @@ export class Controller implements StateMachine {
     this.#conditions.check();
   }
 
-  /** At a start: the replica is damaged, or leaders speak to its successor alone. */
   get #isUseless(): boolean {
-    const { damaged, identity } = this.replica;
-    return damaged || this.#wanted.isAbove(identity.incarnation);
+    return this.replica.damaged || this.#isSuperseded;
+  }
+
+  /** Leaders speak to the replica's successor alone: none will fill this one. */
+  get #isSuperseded(): boolean {
+    return this.#wanted.isAbove(this.replica.identity.incarnation);
   }
 
   #openRoute(access: ControllerAccess): void {
@@ -362,7 +365,7 @@ export class Controller implements StateMachine {
   }
 
   #renewIfReplaced(): void {
-    if (this.#wanted.isAbove(this.replica.identity.incarnation)) void this.#renew();
+    if (this.#isSuperseded) void this.#renew();
   }
 
   /** One at a time. What fails is noticed again, by the reconciler or by the peer that speaks to the replica. */
@@ -378,9 +381,8 @@ export class Controller implements StateMachine {
         await this.#beginAnew(incarnation);
         do {
           const arrived = await this.#arrive();
-          if (arrived.ok || arrived.code !== "request_timed_out") return;
-          // If it was replaced in its turn, no leader will fill it.
-        } while (!this.#wanted.isAbove(this.replica.identity.incarnation));
+          if (arrived.ok || (arrived.code !== "request_timed_out" && !this.#isSuperseded)) return;
+        } while (!this.#isSuperseded);
       }
     } catch {
       // The damage stays, and is told by the host.
@@ -397,9 +399,10 @@ export class Controller implements StateMachine {
     this.#appliedIndex = 0;
   }
 
-  /** Waits until the replica that began anew has everything, and goes on with its state. */
+  /** Waits until the replica that began anew has everything, and goes on with its state; refuses once it is superseded. */
   async #arrive(): Promise<Done> {
-    const barrier = await this.replica.readBarrier(joinMsMax);
+    const filled = this.replica.readBarrier(joinMsMax);
+    const barrier = await this.#wanted.unlessAbove(this.replica.identity.incarnation, filled);
     const coming = this.#coming;
     if (!barrier.ok || coming === null) return barrier;
     this.#coming = null;

@@ -63,7 +63,7 @@ test("a replica of the metadata that is replaced again before it was filled foll
   must(await cluster.until(cluster.broker(1).topics.create({ name: "t" })));
   await cluster.world.run(1_000);
   cluster.network.heal();
-  await cluster.eventually("the topic", () => third.state.topic("t"), 130_000);
+  await cluster.eventually("the topic", () => third.state.topic("t"), 20_000);
   expect(third.replica.identity.incarnation).toBeGreaterThan(identity.incarnation);
 });
 

@@ -132,6 +132,24 @@ test("a new machine gets no replica's name that the old one took while it was be
   expect(namesOn(next).filter((name) => used.includes(name))).toEqual([]);
 }, 60_000);
 
+test("a start goes on when the successor of its metadata is replaced before it was filled", () => {
+  using site = new Site(1);
+  const { node, lose } = formed(site, 3, [1, 2, 3]);
+  lose([3]);
+  const { controller } = [node(1), node(2)].find(({ broker }) => broker!.controller.leads)!.broker!;
+  const latest = () => controller.state.nodes.get(3)!.controllerIncarnation;
+  const replace = () =>
+    controller.submit({ kind: "replaceControllerReplica", nodeId: 3, incarnation: latest() });
+  site.await(replace());
+  const given = latest();
+  node(3).start();
+  site.time.runUntil(() => latest() > given, 10_000);
+  site.await(replace());
+  site.time.runUntil(() => node(3).broker !== null || !node(3).isOn, 70_000);
+  expect(node(3).failure).toBeNull();
+  expect(node(3).broker!.controller.replica.identity.incarnation).toBe(latest());
+}, 60_000);
+
 test("two new machines for one node do not get the same name", () => {
   using site = new Site(1);
   const { node, lose } = formed(site, 3, [1, 2, 3]);

@@ -201,8 +201,8 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     id: "a later incarnation of itself is not heard of",
     episodes: ["restoreUnwarned"],
     file: "src/cluster/controller.ts",
-    find: "    if (this.#wanted.isAbove(this.replica.identity.incarnation))",
-    replace: "    if (this.#wanted.isAbove(Infinity))",
+    find: "if (this.#isSuperseded)",
+    replace: "if (false)",
     test: "test/cluster/lost-rows.test.ts",
   },
   {
@@ -503,10 +503,10 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/broker/restored-folders.test.ts",
   },
   {
-    id: "a replica of the metadata that is replaced twice waits for ever",
+    id: "a replica of the metadata that is replaced twice waits for a minute",
     file: "src/cluster/controller.ts",
-    find: "!this.#wanted.isAbove(this.replica.identity.incarnation)",
-    replace: "!this.#wanted.isAbove(Infinity)",
+    find: "this.#wanted.unlessAbove(this.replica.identity.incarnation, filled)",
+    replace: "filled",
     test: "test/broker/restored-folders.test.ts",
   },
   {
