@@ -5,6 +5,7 @@
 // Others (librdkafka, for one) send a single block without a frame. Promise: nothing is decoded here, whatever the bytes are.
 
 import { int32At, putInt32 } from "../bytes/big-endian.ts";
+import { joinBytes } from "../bytes/join.ts";
 
 export interface SnappyBlock {
   readonly data: Uint8Array;
@@ -13,7 +14,7 @@ export interface SnappyBlock {
 }
 
 const magic = [0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0x00];
-const headBytes = 16;
+const head = Uint8Array.of(...magic, 0, 0, 0, 1, 0, 0, 0, 1);
 /** As Java's own writer. */
 const blockBytes = 32 * 1024;
 
@@ -21,7 +22,7 @@ const blockBytes = 32 * 1024;
 export function snappyBlocks(bytes: Uint8Array): readonly SnappyBlock[] | null {
   if (!magic.every((byte, at) => bytes[at] === byte)) return blocksOf([bytes]);
   const found: Uint8Array[] = [];
-  let at = headBytes;
+  let at = head.length;
   while (at < bytes.length) {
     const length = at + 4 <= bytes.length ? int32At(bytes, at) : -1;
     if (length <= 0 || length > bytes.length - at - 4) return null;
@@ -33,21 +34,13 @@ export function snappyBlocks(bytes: Uint8Array): readonly SnappyBlock[] | null {
 
 /** The frame around compressed blocks, owned by the caller. */
 export function packBlocks(bytes: Uint8Array, pack: (block: Uint8Array) => Uint8Array): Uint8Array {
-  const blocks: Uint8Array[] = [];
-  for (let at = 0; at === 0 || at < bytes.length; at += blockBytes)
-    blocks.push(pack(bytes.subarray(at, at + blockBytes)));
-  const length = blocks.reduce((sum, block) => sum + 4 + block.length, headBytes);
-  const packed = new Uint8Array(length);
-  packed.set(magic);
-  putInt32(packed, 8, 1);
-  putInt32(packed, 12, 1);
-  let at = headBytes;
-  for (const block of blocks) {
-    putInt32(packed, at, block.length);
-    packed.set(block, at + 4);
-    at += 4 + block.length;
+  const parts: Uint8Array[] = [head];
+  for (let at = 0; at === 0 || at < bytes.length; at += blockBytes) {
+    const [length, block] = [new Uint8Array(4), pack(bytes.subarray(at, at + blockBytes))];
+    putInt32(length, 0, block.length);
+    parts.push(length, block);
   }
-  return packed;
+  return joinBytes(parts);
 }
 
 function blocksOf(datas: readonly Uint8Array[]): readonly SnappyBlock[] | null {

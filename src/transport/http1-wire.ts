@@ -187,7 +187,7 @@ class Batches implements LaneWire {
   #nextBatch(): Uint8Array[] {
     const batch: Uint8Array[] = [];
     for (let bytes = 0; bytes < this.#batchBytes && this.#waiting.length > 0;) {
-      const [part] = this.#waiting.splice(0, 1);
+      const part = this.#waiting.shift()!;
       batch.push(part);
       bytes += part.length;
     }

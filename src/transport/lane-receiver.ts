@@ -42,7 +42,7 @@ interface Partial {
 /** A frame whose header is here and whose payload is still coming. */
 interface Coming {
   readonly header: FrameHeader;
-  /** Where its payload goes; null: there is none to keep. */
+  /** Where its payload goes. */
   readonly target: Uint8Array;
   targetAt: number;
   left: number;

@@ -260,8 +260,8 @@ export class LaneSender {
   #frame(flags: number, payloadLength: number, sending: Sending | null): void {
     this.#sequence = (this.#sequence + 1) >>> 0;
     const whole = frameHeaderBytes + payloadLength;
-    this.#makeRoom(Math.min(whole, chunkBytes) <= chunkBytes / 2 ? whole : frameHeaderBytes);
-    const chunk = this.#chunk as unknown as Uint8Array;
+    this.#makeRoom(whole <= chunkBytes / 2 ? whole : frameHeaderBytes);
+    const chunk = this.#chunk!;
     const at = this.#filled;
     putFrameHeader(chunk, at, {
       flags,
@@ -300,7 +300,7 @@ export class LaneSender {
       const count = Math.min(left, available, chunkBytes - this.#filled);
       const from = sending.pieceAt;
       const part = count === piece.length ? piece : piece.subarray(from, from + count);
-      (this.#chunk as unknown as Uint8Array).set(part, this.#filled);
+      this.#chunk!.set(part, this.#filled);
       this.#filled += count;
       sending.pieceAt += count;
       left -= count;
