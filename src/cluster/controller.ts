@@ -136,7 +136,8 @@ export class Controller implements StateMachine {
       else await unlessAborted(controller.#catchUp(access, "new"), access.overtaken);
     }
     // It may have been met on the way: a start of the journal reads heads alone.
-    while (access !== null && controller.#isUseless) {
+    while (controller.#isUseless) {
+      if (access === null) break;
       await controller.#beginAnew(await controller.#replaced(access, access.overtaken));
       const arrived = await unlessAborted(controller.#arrive(), access.overtaken);
       if (!arrived.ok && !controller.#isSuperseded)
