@@ -33,22 +33,26 @@ export function commitOffsets(turn: Turn, request: Commit): AnswerOf<"commitOffs
   const { groupId, transaction } = request;
   const isPending = pendingOf(turn.states, groupId);
   const keptUntil = keptUntilOf(turn, request);
-  const records: GroupRecord[] = [];
+  const newest = new Map<string, GroupRecord>();
   const topics = request.topics.map((ofTopic) => {
     const { topic, partitions } = ofTopic;
     const topicId =
       ofTopic.topicId === noUuid ? (turn.topics.named(topic)?.topicId ?? noUuid) : ofTopic.topicId;
     const outcomes = partitions.map((committed) => {
       const one = { topic, topicId, committed, keptUntil };
+      const { partition } = committed;
       const code = faultOf(turn, one);
+      if (code !== null) return { partition, code };
+      const place = `${partition}/${topic}`;
       // Where a transaction has a say, the order of records decides.
-      const mustWrite = transaction !== undefined || isPending(topic, committed.partition);
-      if (code === null && (mustWrite || !isRepeated(turn, groupId, one)))
-        records.push(recordOf(turn, request, one));
-      return { partition: committed.partition, code };
+      const mustWrite = transaction !== undefined || isPending(topic, partition);
+      if (mustWrite || newest.has(place) || !isRepeated(turn, groupId, one))
+        newest.set(place, recordOf(turn, request, one));
+      return { partition, code };
     });
     return { topic, topicId: ofTopic.topicId, partitions: outcomes };
   });
+  const records = [...newest.values()];
   if (transaction !== undefined) turn.writeIn(transaction, records);
   else if (records.length > 0) turn.write(records);
   return { ok: true, topics };

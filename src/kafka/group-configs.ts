@@ -49,6 +49,9 @@ export async function alterGroupConfigs(
   const list = configs.find(({ configOperation }) => configOperation > operation.delete);
   if (list !== undefined)
     return { errorCode: errorCodes.invalidConfig, errorMessage: `${list.name} is no list` };
+  const unset = configs.find((one) => one.configOperation === operation.set && one.value === null);
+  if (unset !== undefined)
+    return { errorCode: errorCodes.invalidRequest, errorMessage: `${unset.name} needs a value` };
   const changes = configs.map(({ name, configOperation, value }) => {
     return { name, value: configOperation === operation.delete ? null : value };
   });

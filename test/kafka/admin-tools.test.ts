@@ -181,3 +181,37 @@ test("an ambiguous request neither deletes a topic nor resets its configs", asyn
     results: [{ configs: [{ value: "-1" }] }],
   });
 }, 30_000);
+
+test("a group's config that is set to null is refused, and stays", async () => {
+  await using broker = await startBroker();
+  await using client = await WireClient.connect(broker.kafka);
+  const group = { resourceType: 32, resourceName: "workers" };
+  const name = "errors.deadletterqueue.topic.name";
+  const set = (value: string | null) => {
+    const resources = [{ ...group, configs: [{ name, configOperation: 0, value }] }];
+    return client.ask({ name: "IncrementalAlterConfigs", version: 1, body: { resources } });
+  };
+  await set("letters");
+  const answer = await set(null);
+  const body = { resources: [{ ...group, configurationKeys: [name] }] };
+  expect([answer, await client.ask({ name: "DescribeConfigs", version: 4, body })]).toMatchObject([
+    { responses: [{ errorCode: 42 }] },
+    { results: [{ configs: [{ value: "letters" }] }] },
+  ]);
+}, 30_000);
+
+test("a commit's last offset of a partition counts, also if it is the stored one", async () => {
+  await using broker = await startBroker();
+  await broker.createTopic("orders");
+  await using client = await WireClient.connect(broker.kafka);
+  await client.ask({ name: "FindCoordinator", version: 1, body: { key: "g" } });
+  for (const offsets of [[10], [20, 10]]) {
+    const partitions = offsets.map((committedOffset) => ({ partitionIndex: 0, committedOffset }));
+    const body = { groupId: "g", topics: [{ name: "orders", partitions }] };
+    await client.ask({ name: "OffsetCommit", version: 7, body });
+  }
+  const body = { groupId: "g", topics: null };
+  expect(await client.ask({ name: "OffsetFetch", version: 5, body })).toMatchObject({
+    topics: [{ partitions: [{ committedOffset: 10 }] }],
+  });
+}, 30_000);
