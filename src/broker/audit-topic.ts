@@ -3,8 +3,8 @@
 import { encodeUtf8 } from "../bytes/unicode.ts";
 import { auditTopic } from "../cluster/topic-names.ts";
 import type { Refusal } from "../errors.ts";
-import { batchBytes, buildBatch } from "../records/batch-builder.ts";
 import type { BrokerParts } from "./local-broker.ts";
+import { produceRecords } from "./produce-records.ts";
 
 /** The structured mode of CloudEvents' Kafka binding. */
 const headers = [["content-type", encodeUtf8("application/cloudevents+json")]] as const;
@@ -24,18 +24,8 @@ export async function appendAudit(
     headers,
     timestamp,
   }));
-  const batch = slabs.allocate(batchBytes(records));
-  try {
-    buildBatch(batch.bytes, records);
-    const [outcome] = await producing.produce({
-      acks: "all",
-      timeoutMs: 10_000,
-      appends: [{ topic: auditTopic, partition: 0, batch }],
-      trusted: true,
-      internal: true,
-    });
-    return outcome.ok ? null : outcome;
-  } finally {
-    batch.release();
-  }
+  const append = { topic: auditTopic, partition: 0, records };
+  const how = { timeoutMs: 10_000, trusted: true, internal: true } as const;
+  const outcome = await produceRecords({ slabs, producing }, append, how);
+  return outcome.ok ? null : outcome;
 }

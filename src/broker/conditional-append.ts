@@ -3,8 +3,9 @@
 
 import type { SlabPool } from "../bytes/slab.ts";
 import { faultOf } from "../errors.ts";
-import { batchBytes, buildBatch, type NewRecord } from "../records/batch-builder.ts";
+import type { NewRecord } from "../records/batch-builder.ts";
 import type { Broker } from "./broker.ts";
+import { produceRecords } from "./produce-records.ts";
 
 export const appendMs = 10_000;
 
@@ -15,21 +16,10 @@ export async function appendIfEndsAt(
   records: readonly NewRecord[],
 ): Promise<boolean> {
   const { topic, topicId, offset, internal } = end;
-  const batch = slabs.allocate(batchBytes(records));
-  try {
-    buildBatch(batch.bytes, records);
-    const conditions = { expectedOffset: offset };
-    const [outcome] = await broker.records.produce({
-      acks: "all",
-      timeoutMs: appendMs,
-      appends: [{ topic, topicId, partition: 0, batch, conditions }],
-      trusted: true,
-      internal,
-    });
-    if (outcome.ok) return true;
-    if (outcome.code === "expected_offset_mismatch" && outcome.sideEffects === "none") return false;
-    throw faultOf(outcome);
-  } finally {
-    batch.release();
-  }
+  const append = { topic, topicId, partition: 0, records, conditions: { expectedOffset: offset } };
+  const how = { timeoutMs: appendMs, trusted: true, internal };
+  const outcome = await produceRecords({ slabs, producing: broker.records }, append, how);
+  if (outcome.ok) return true;
+  if (outcome.code === "expected_offset_mismatch" && outcome.sideEffects === "none") return false;
+  throw faultOf(outcome);
 }

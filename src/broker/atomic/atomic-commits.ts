@@ -11,12 +11,12 @@ import { createHash } from "node:crypto";
 import type { Idempotency, SeenOffset } from "../broker.ts";
 import { refuse, type Refusal } from "../../errors.ts";
 import { limits } from "../../limits.ts";
-import { batchBytes, buildBatch } from "../../records/batch-builder.ts";
 import { internalPrefix } from "../../transactions/internal-ids.ts";
 import type { AtomicCommit, AtomicReceipt, AtomicVerbs, Committed } from "./atomic.ts";
 import { Attempt, interrupted, retryUntil, type Outcome } from "./attempt.ts";
 import { partsOf, receiptsOf, sumOf } from "./layout.ts";
 import { about, isOneWrite, planOf, type AtomicNeeds, type Plan } from "./plan.ts";
+import { produceRecords } from "../produce-records.ts";
 
 /** How long an answer waits for older transactions that keep committed readers from its records. Other atomic commits end
  *  within milliseconds; a Kafka producer may take minutes. */
@@ -65,15 +65,11 @@ export class AtomicCommits implements AtomicVerbs {
 
   async #writeOne({ parts, timeoutMs }: Plan): Promise<Committed | Refusal> {
     const [{ topic, topicId, partition, records, conditions }] = parts;
-    const batch = this.#needs.slabs.allocate(batchBytes(records));
-    buildBatch(batch.bytes, records);
-    const [outcome] = await this.#needs.broker.records.produce({
-      appends: [{ topic, topicId, partition, batch, conditions }],
-      acks: "all",
-      timeoutMs,
-      trusted: true,
-    });
-    batch.release();
+    const outcome = await produceRecords(
+      { slabs: this.#needs.slabs, producing: this.#needs.broker.records },
+      { topic, topicId, partition, records, conditions },
+      { timeoutMs, trusted: true },
+    );
     if (!outcome.ok) return about(parts[0], outcome);
     const { baseOffset, recordCount, logAppendTime } = outcome;
     const receipts = receiptsOf(parts, [[[baseOffset, recordCount, logAppendTime]]]);

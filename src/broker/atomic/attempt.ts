@@ -16,11 +16,11 @@ import { catchUpWith } from "../late-metadata.ts";
 import type { Producer } from "../transactions.ts";
 import { unknownPartition } from "../unknown-names.ts";
 import { codes, doubted, refuse, type Code, type Done, type Refusal } from "../../errors.ts";
-import { batchBytes, buildBatch } from "../../records/batch-builder.ts";
 import { sleep, type World } from "../../world.ts";
 import type { Condition } from "./atomic.ts";
 import { sumOf, type Written, type WrittenBatch } from "./layout.ts";
 import { about, type AtomicNeeds, type Plan, type PlannedPart } from "./plan.ts";
+import { produceRecords } from "../produce-records.ts";
 
 /** So long a commit whose node has died holds up committed readers; a large one has a millisecond more for each KiB. */
 const transactionMs = 10_000;
@@ -105,20 +105,17 @@ export class Attempt {
     const { broker, slabs, world } = this.#needs;
     const { topic, topicId, partition } = part;
     const producer = { id: open.producerId, epoch: open.producerEpoch, baseSequence: 0 };
+    const options = { producer, transactional: true };
+    const transaction = { transactionalId: this.#id, version: 2, serial: open.serial } as const;
     const written: WrittenBatch[] = [];
     for (const records of part.batches) {
-      const batch = slabs.allocate(batchBytes(records));
-      buildBatch(batch.bytes, records, { producer, transactional: true });
       const conditions = written.length === 0 ? part.conditions : undefined;
-      const [outcome] = await broker.records.produce({
+      const outcome = await produceRecords(
+        { slabs, producing: broker.records },
         // By id: a new topic of the same name would get no marker.
-        appends: [{ topic, topicId, partition, batch, conditions }],
-        acks: "all",
-        timeoutMs: Math.min(this.#plan.timeoutMs, transactionMs),
-        trusted: true,
-        transaction: { transactionalId: this.#id, version: 2, serial: open.serial },
-      });
-      batch.release();
+        { topic, topicId, partition, records, options, conditions },
+        { timeoutMs: Math.min(this.#plan.timeoutMs, transactionMs), trusted: true, transaction },
+      );
       if (!outcome.ok) return about(part, outcome);
       written.push([outcome.baseOffset, records.length, outcome.logAppendTime]);
       producer.baseSequence += records.length;

@@ -7,7 +7,7 @@
 
 import { encodeUtf8 } from "../../bytes/unicode.ts";
 import { granted } from "../../errors.ts";
-import { batchBytes, buildBatch, type NewRecord } from "../../records/batch-builder.ts";
+import { batchBytes, type NewRecord } from "../../records/batch-builder.ts";
 import { batchHeaderBytes, nextOffsetAt } from "../../records/batch-layout.ts";
 import { letterHeaders } from "../../records/letter-headers.ts";
 import type { ReadRecord } from "../../records/record-iterator.ts";
@@ -15,6 +15,7 @@ import type { DeadLetter } from "../../shares/share-partition.ts";
 import type { BrokerParts } from "../local-broker.ts";
 import type { PartitionLog } from "../partition-log.ts";
 import { recordsIn } from "./taking.ts";
+import { produceRecords } from "../produce-records.ts";
 
 const prefix = "__dlq.errors.";
 const timeoutMs = 10_000;
@@ -57,23 +58,9 @@ export async function writeDeadLetters(
     if (records.length > 0 && bytes > roomBytes) break;
     records.push(record);
   }
-  const batch = parts.slabs.allocate(batchBytes(records));
-  try {
-    buildBatch(batch.bytes, records);
-    const appends = [
-      { topic: target.name, partition: origin.partition % target.partitions, batch },
-    ];
-    const [outcome] = await parts.producing.produce({
-      acks: "all",
-      timeoutMs,
-      appends,
-      trusted: false,
-    });
-    granted(outcome);
-    return records.length;
-  } finally {
-    batch.release();
-  }
+  const append = { topic: target.name, partition: origin.partition % target.partitions, records };
+  granted(await produceRecords(parts, append, { timeoutMs, trusted: false }));
+  return records.length;
 }
 
 interface Read {
