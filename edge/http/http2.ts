@@ -13,10 +13,16 @@ import { freeBytes } from "../../src/bytes/free.ts";
 import { objectFrom } from "../../src/bytes/numeric-names.ts";
 import type { Member } from "../../src/sockets/crowd.ts";
 import { smallHeadBytes, waits, type Connection, type ConnectionParts } from "./connection.ts";
-import type { HeaderTable, HttpAnswer, HttpBody, HttpRequest } from "./message.ts";
+import type {
+  HeaderTable,
+  HttpAnswer,
+  HttpBody,
+  HttpRequest,
+  LiveBody,
+  LiveSource,
+} from "./message.ts";
 import { costs } from "../../src/sockets/turn-costs.ts";
 import { budgetOfRead, smallBytesMax } from "./pacing.ts";
-import { sendable } from "./web.ts";
 
 const streamsMax = 100;
 /** What a stream's caller may send ahead; as much again may wait here. */
@@ -276,4 +282,26 @@ function tableOf(headers: IncomingHttpHeaders): HeaderTable {
   const fields = Object.entries(headers).filter(([name]) => !name.startsWith(":"));
   const table = objectFrom(fields.map(([name, value]) => [name, [value].flat().join(", ")]));
   return { ...table, host: headers[":authority"] ?? headers.host ?? "" };
+}
+
+/** A live body as a stream that has room for one piece. */
+export function sendable(body: HttpAnswer["body"]): Exclude<HttpAnswer["body"], LiveBody> {
+  if (typeof body !== "function") return body;
+  let source: LiveSource;
+  return new ReadableStream<Uint8Array>(
+    {
+      start(controller) {
+        source = body({
+          write(bytes) {
+            controller.enqueue(bytes);
+            return (controller.desiredSize ?? 0) > 0;
+          },
+          end: () => controller.close(),
+        });
+      },
+      pull: () => source.drained(),
+      cancel: () => source.left(),
+    },
+    { highWaterMark: 1 },
+  );
 }

@@ -1,7 +1,6 @@
-// An HTTP exchange as the door sees it, whoever brings it: our own server (server.ts), or whoever has a Request of the web
-// platform (web.ts).
+// An HTTP exchange as the door sees it, in whichever version of HTTP it came.
 //
-// Why not Request and Response themselves: on Bun the two and their headers cost 5 us a request, and tell nothing of what
+// Why not the web's Request and Response: on Bun the two and their headers cost 5 us a request, and tell nothing of what
 // waits in a socket.
 
 import type { Secured } from "../../src/sockets/tls.ts";

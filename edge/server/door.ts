@@ -27,7 +27,6 @@ import { costsMax } from "../../src/sockets/turn-costs.ts";
 import { requestBytes, UnderWay } from "../../src/sockets/under-way.ts";
 import { TimeSlices } from "../../src/time-slices.ts";
 import { TurnBudget } from "../../src/turn-budget.ts";
-import { requestOf, responseOf } from "../http/web.ts";
 import { accessRoutes } from "./access.ts";
 import { appRoutes } from "./apps.ts";
 import { authenticate } from "./authenticate.ts";
@@ -112,8 +111,6 @@ export interface DoorParts {
 export interface Door {
   /** Answers one request. Never throws. */
   answer(request: HttpRequest): Answering;
-  /** The same for the web platform's request: Deno.serve({}, door.fetch), new Hono().mount("/", door.fetch). */
-  readonly fetch: (request: Request) => Promise<Response>;
   /** Ends waits and tails, refuses what comes after. Idempotent; the broker stays open. */
   close(): void;
   /** The routing table. */
@@ -209,16 +206,11 @@ export function createDoor({ broker, slabs, world, options = {} }: DoorParts): D
     closing: closing.signal,
   };
   const routeOf = routerOf(routes);
-  const answer = (request: HttpRequest): Answering => enter(services, routeOf, request);
   return {
     routes,
     codecs: services.codecs,
     precedence,
-    answer,
-    fetch(request) {
-      const asked = requestOf(request);
-      return responseOf(asked, answer(asked));
-    },
+    answer: (request) => enter(services, routeOf, request),
     close() {
       if (closing.signal.aborted) return;
       closing.abort();

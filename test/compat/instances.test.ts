@@ -2,7 +2,7 @@
 
 import { afterAll, expect, test } from "bun:test";
 import { instanceLimits, Instances } from "../../edge/server/compat/kafka-rest/instances.ts";
-import { createDoor } from "../../edge/server/door.ts";
+import { createDoor } from "../edge/web-door.ts";
 import { instancesTopic } from "../../src/cluster/topic-names.ts";
 import { startCluster, type TestNode } from "../../src/testing/index.ts";
 import { systemWorld, withWallClock, type World } from "../../src/world.ts";

@@ -2,7 +2,7 @@
 
 import { expect, spyOn, test } from "bun:test";
 import { Instances } from "../../edge/server/compat/kafka-rest/instances.ts";
-import { createDoor } from "../../edge/server/door.ts";
+import { createDoor } from "../edge/web-door.ts";
 // Loading these takes real time, in which virtual time would run on.
 import "../../edge/server/compat/upstash/api.ts";
 import "../../src/groups/machine.ts";

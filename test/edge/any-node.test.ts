@@ -2,7 +2,7 @@
 
 import { describe, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { Instances } from "../../edge/server/compat/kafka-rest/instances.ts";
-import { createDoor } from "../../edge/server/door.ts";
+import { createDoor } from "./web-door.ts";
 import * as filters from "../../edge/server/record-filter.ts";
 // Loading these takes real time, in which virtual time would run on.
 import "../../edge/server/compat/rest-proxy/api.ts";

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
-import { createDoor } from "../../edge/server/door.ts";
+import { createDoor } from "./web-door.ts";
 import type { Broker } from "../../src/broker/broker.ts";
 import { refuse } from "../../src/errors.ts";
 import { systemWorld } from "../../src/world.ts";

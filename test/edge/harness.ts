@@ -11,7 +11,7 @@ import { createReplicaHost } from "../../src/consensus/host.ts";
 import { createMemoryStore } from "../../src/journal/memory-store.ts";
 import { openJournal } from "../../src/journal/open-journal.ts";
 import { systemWorld } from "../../src/world.ts";
-import { createDoor, type Door } from "../../edge/server/door.ts";
+import { createDoor, type Door } from "./web-door.ts";
 import type { DoorOptions } from "../../edge/server/services.ts";
 import { StillWorld, type VirtualWorld } from "../world/virtual-world.ts";
 import { checkAnswer } from "./conformance.ts";

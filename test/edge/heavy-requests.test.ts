@@ -1,7 +1,7 @@
 // Requests that are small on the wire and heavy at work begin a few at a time, and all are answered.
 
 import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
-import { createDoor } from "../../edge/server/door.ts";
+import { createDoor } from "./web-door.ts";
 import { waiterPlacesOf, weightOfPartitions } from "../../edge/server/heavy-requests.ts";
 import { Turns } from "../../edge/server/turns.ts";
 import { Security } from "../../src/security/security.ts";

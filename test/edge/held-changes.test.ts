@@ -1,7 +1,7 @@
 // Changes of the cluster's tables whose caller has left, and the work of others beside them.
 
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
-import { createDoor } from "../../edge/server/door.ts";
+import { createDoor } from "./web-door.ts";
 // A first import takes real time.
 import "../../edge/server/compat/s2/api.ts";
 import { offsetsTopic } from "../../src/broker/coordinators.ts";

@@ -1,7 +1,7 @@
 // Long lists are made as they are read.
 
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
-import { createDoor } from "../../edge/server/door.ts";
+import { createDoor } from "./web-door.ts";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
 import { granted } from "../../src/errors.ts";
 import { createMemoryStore } from "../../src/journal/memory-store.ts";

@@ -1,7 +1,7 @@
 // A door forwards a change to its leader, and does not hear what became of it.
 
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
-import { createDoor } from "../../edge/server/door.ts";
+import { createDoor } from "./web-door.ts";
 import { offsetsTopic, shareStateTopic } from "../../src/broker/coordinators.ts";
 import { refuse } from "../../src/errors.ts";
 // A first import takes real time.

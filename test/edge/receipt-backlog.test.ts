@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import type { HttpBody } from "../../edge/http/message.ts";
-import { sendable } from "../../edge/http/web.ts";
+import { sendable } from "../../edge/http/http2.ts";
 import { limits } from "../../src/limits.ts";
 import { until } from "../world/real-time.ts";
 import { openDoor, type DoorUnderTest } from "./harness.ts";

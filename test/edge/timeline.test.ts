@@ -2,7 +2,7 @@
 
 import { afterEach, expect, test } from "bun:test";
 import { connect } from "../../edge/client/client.ts";
-import { createDoor } from "../../edge/server/door.ts";
+import { createDoor } from "./web-door.ts";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
 import { startCluster } from "../../src/testing/index.ts";
 import { stopNodes, startNode } from "../broker/whole-node.ts";

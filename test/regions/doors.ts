@@ -1,6 +1,6 @@
 // The HTTP doors of whole nodes in virtual time: 1 in eu, 2 and 4 in us, 3 in ap. Topic "t" is led by 1; 4 has no replica.
 
-import { createDoor } from "../../edge/server/door.ts";
+import { createDoor } from "../edge/web-door.ts";
 // Loading it takes real time, in which virtual time would run on.
 import "../../src/groups/machine.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";

@@ -4,7 +4,7 @@ import { describe, expect, test } from "bun:test";
 import { Buffer } from "node:buffer";
 import { behindProxies } from "../../edge/http/forwarded.ts";
 import { IncomingBody } from "../../edge/http/incoming-body.ts";
-import { requestOf } from "../../edge/http/web.ts";
+import { requestOf } from "../edge/web-door.ts";
 import { serve, type ServeOptions } from "../../edge/serve.ts";
 import { createDoor } from "../../edge/server/door.ts";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";

@@ -1,7 +1,7 @@
 // Crowds of small requests that take long, on a clock that only their work moves: alone, and at both doors.
 
 import { afterAll, expect, spyOn, test } from "bun:test";
-import { createDoor } from "../../edge/server/door.ts";
+import { createDoor } from "../edge/web-door.ts";
 import { PartitionServer } from "../../src/broker/partition-server.ts";
 import type { CallHandler } from "../../src/transport/calls.ts";
 import { createSlabPool, privateSlice } from "../../src/bytes/slab-pool.ts";

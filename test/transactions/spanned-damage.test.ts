@@ -2,7 +2,7 @@
 
 import { expect, spyOn, test } from "bun:test";
 
-import { createDoor } from "../../edge/server/door.ts";
+import { createDoor } from "../edge/web-door.ts";
 import { visibleBatches } from "../../src/broker/visible-batches.ts";
 import { verbs } from "../../src/broker/partition-verbs.ts";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";

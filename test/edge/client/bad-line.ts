@@ -4,7 +4,7 @@
 
 import { Client } from "../../../edge/client/client.ts";
 import { pause, type Environment } from "../../../edge/client/environment.ts";
-import { createDoor, type Door } from "../../../edge/server/door.ts";
+import { createDoor, type Door } from "../web-door.ts";
 // Loading them takes real time, in which virtual time would run on.
 import "../../../src/groups/machine.ts";
 import "../../../src/transactions/machine.ts";

@@ -1,22 +1,26 @@
-// The web platform's Request and Response on one side, the door's own exchange on the other: for who puts the door behind a
-// `fetch` handler of their own.
+// A door that tests ask without a socket, by the web platform's Request and Response.
 
-import type {
-  Answering,
-  HeaderTable,
-  HttpAnswer,
-  HttpBody,
-  HttpRequest,
-  LiveBody,
-  LiveSource,
-} from "./message.ts";
+import { sendable } from "../../edge/http/http2.ts";
+import type { Answering, HttpAnswer, HttpBody, HttpRequest } from "../../edge/http/message.ts";
+import * as server from "../../edge/server/door.ts";
+
+export type Door = ReturnType<typeof createDoor>;
+
+export function createDoor(parts: server.DoorParts) {
+  const door = server.createDoor(parts);
+  const fetch = (request: Request): Promise<Response> => {
+    const asked = requestOf(request);
+    return responseOf(asked, door.answer(asked));
+  };
+  return { ...door, fetch };
+}
 
 /** A Request does not tell its caller's address. */
 export function requestOf(request: Request): HttpRequest {
   const { url, method } = request;
   const start = url.indexOf("/", url.indexOf("://") + 3);
   const hash = url.indexOf("#", start);
-  const headers = headersOf(request);
+  const headers = Object.fromEntries(request.headers);
   return {
     method,
     target: url.slice(start, hash < 0 ? url.length : hash),
@@ -31,7 +35,7 @@ export function requestOf(request: Request): HttpRequest {
 }
 
 /** The answer; it closes the connection where a body was left unread, as connection.ts does. */
-export async function responseOf(request: HttpRequest, answering: Answering): Promise<Response> {
+async function responseOf(request: HttpRequest, answering: Answering): Promise<Response> {
   const { status, headers, body } = await answering;
   if (status === 101) return new Response("WebSockets need the node's own port\n", { status: 501 });
   const length = Number(request.headers["content-length"] ?? Infinity);
@@ -43,37 +47,9 @@ export async function responseOf(request: HttpRequest, answering: Answering): Pr
   });
 }
 
-/** A live body as a stream that has room for one piece. */
-export function sendable(body: HttpAnswer["body"]): Exclude<HttpAnswer["body"], LiveBody> {
-  if (typeof body !== "function") return body;
-  let source: LiveSource;
-  return new ReadableStream<Uint8Array>(
-    {
-      start(controller) {
-        source = body({
-          write(bytes) {
-            controller.enqueue(bytes);
-            return (controller.desiredSize ?? 0) > 0;
-          },
-          end: () => controller.close(),
-        });
-      },
-      pull: () => source.drained(),
-      cancel: () => source.left(),
-    },
-    { highWaterMark: 1 },
-  );
-}
-
 async function unread(body: HttpAnswer["body"]): Promise<null> {
   if (body instanceof ReadableStream) await body.cancel();
   return null;
-}
-
-/** Bun can give all headers at once; elsewhere they are walked. */
-function headersOf(request: Request): HeaderTable {
-  const headers = request.headers as Headers & { toJSON?(): Record<string, string> };
-  return headers.toJSON?.() ?? Object.fromEntries(headers);
 }
 
 class WebBody implements HttpBody {
@@ -95,7 +71,6 @@ class WebBody implements HttpBody {
     return done ? null : new Uint8Array(value);
   }
 
-  /** These servers do not tell what they hold, so a sum would say little. */
   keep(): void {}
 
   /** The next read() tells. */
