@@ -14,12 +14,7 @@ import { refuse, type Refusal } from "../errors.ts";
 import { graceMs, onBehalfOf } from "../leaving.ts";
 import { isOffender } from "../world.ts";
 import { limits } from "../limits.ts";
-import {
-  compilePausingDecoder,
-  compilePausingEncoder,
-  type PausingDecode,
-  type PausingEncode,
-} from "../schema/compiler.ts";
+import { compilePausingDecoder, compilePausingEncoder } from "../schema/compiler.ts";
 import type { Fields, Read, Write } from "../schema/field.ts";
 import { TimeSlices } from "../time-slices.ts";
 import { WireReader } from "../schema/wire-reader.ts";
@@ -94,8 +89,8 @@ interface Decoded {
 }
 
 const byKey = new Map(apis.map((api) => [api.key, api]));
-const decoders = new Map<number, PausingDecode<Fields>>();
-const encoders = new Map<number, PausingEncode<Fields>>();
+const decoderOf = oncePerVersion((api, form) => compilePausingDecoder(api.request, form));
+const encoderOf = oncePerVersion((api, form) => compilePausingEncoder(api.response, form));
 
 /** Throws WireFault and UnknownRequest. */
 export function readHead(bytes: Uint8Array): RequestHead {
@@ -342,23 +337,11 @@ function* written(
   return parts;
 }
 
-function decoderOf(api: Api, version: number): PausingDecode<Fields> {
-  const key = (api.key << 16) | version;
-  const known = decoders.get(key);
-  if (known !== undefined) return known;
-  const made = compilePausingDecoder(api.request, { version, isFlexible: version >= api.flexible });
-  decoders.set(key, made);
-  return made;
-}
-
-function encoderOf(api: Api, version: number): PausingEncode<Fields> {
-  const key = (api.key << 16) | version;
-  const known = encoders.get(key);
-  if (known !== undefined) return known;
-  const made = compilePausingEncoder(api.response, {
-    version,
-    isFlexible: version >= api.flexible,
-  });
-  encoders.set(key, made);
-  return made;
+function oncePerVersion<T>(make: (api: Api, form: { version: number; isFlexible: boolean }) => T) {
+  const made = new Map<number, T>();
+  return (api: Api, version: number): T => {
+    const key = (api.key << 16) | version;
+    if (!made.has(key)) made.set(key, make(api, { version, isFlexible: version >= api.flexible }));
+    return made.get(key)!;
+  };
 }
