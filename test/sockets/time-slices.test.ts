@@ -114,7 +114,7 @@ test("questions that another node forwards do not share a turn, and keep their o
   const server = new PartitionServer({ serve: handlers.set.bind(handlers) } as never);
   server.open({
     world,
-    assignments: { knows: () => true },
+    controller: { until: () => Promise.resolve(true) },
     logs: { host: () => partition },
   } as never);
   const forward = (at: number) => {
