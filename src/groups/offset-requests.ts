@@ -33,7 +33,8 @@ export function commitOffsets(turn: Turn, request: Commit): AnswerOf<"commitOffs
   const { groupId, transaction } = request;
   const isPending = pendingOf(turn.states, groupId);
   const keptUntil = keptUntilOf(turn, request);
-  const newest = new Map<string, GroupRecord>();
+  const records: GroupRecord[] = [];
+  const written = new Set<string>();
   const topics = request.topics.map((ofTopic) => {
     const { topic, partitions } = ofTopic;
     const topicId =
@@ -46,13 +47,12 @@ export function commitOffsets(turn: Turn, request: Commit): AnswerOf<"commitOffs
       const place = `${partition}/${topic}`;
       // Where a transaction has a say, the order of records decides.
       const mustWrite = transaction !== undefined || isPending(topic, partition);
-      if (mustWrite || newest.has(place) || !isRepeated(turn, groupId, one))
-        newest.set(place, recordOf(turn, request, one));
+      if (mustWrite || !isRepeated(turn, groupId, one)) written.add(place);
+      if (written.has(place)) records.push(recordOf(turn, request, one));
       return { partition, code };
     });
     return { topic, topicId: ofTopic.topicId, partitions: outcomes };
   });
-  const records = [...newest.values()];
   if (transaction !== undefined) turn.writeIn(transaction, records);
   else if (records.length > 0) turn.write(records);
   return { ok: true, topics };
