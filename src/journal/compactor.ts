@@ -15,7 +15,7 @@ import type { FullFiles } from "./full-files.ts";
 import type { LogTable } from "./log-table.ts";
 import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
 import type { Dead, LivingLog, LogBytes, LogName, Segments } from "./segments.ts";
-import { batchBytesOf, type Block } from "./block.ts";
+import { batchBytesOf, nextOffsetOf, type Block } from "./block.ts";
 import { WritePace } from "./write-pace.ts";
 
 /** Full files that may wait before the writer does. */
@@ -255,11 +255,14 @@ export class Compactor {
     const endIndex = unplacedEnd(log);
     const lacking: DamagedRange[] = [];
     let end = log.rows.first;
-    for (let index = end; index < endIndex;) {
+    // From the last sealed entry on: a hole behind it has the checkpoint's offset, which may be older than the seal.
+    for (let index = Math.max(end - 1, log.logStart.index); index < endIndex;) {
       const from = { index };
       const read = { ...log.sealedName, from, endIndex, maxBytes: pageBytes, dataOnly: false };
-      const { nextIndex, damage } = await this.#parts.segments.read(read);
+      const { entries, nextIndex, damage } = await this.#parts.segments.read(read);
       if (nextIndex > index) end = nextIndex;
+      const last = entries.at(-1);
+      if (last !== undefined && end < endIndex) log.rows.offsetOfHole(end, nextOffsetOf(last));
       if (damage !== null) lacking.push(damage);
       index = Math.max(index + 1, damage === null ? nextIndex : damage.lastIndex + 1);
     }

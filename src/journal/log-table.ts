@@ -201,8 +201,10 @@ function reset(log: ReplicaLog, { index, term: prevTerm, baseOffset }: RowFacts)
 function retrace(log: ReplicaLog, { epochs, end, lastTime }: SinceCut): void {
   const stale = firstStale(log, epochs);
   if (stale !== undefined) log.truncateFrom(stale.index, stale.offset);
-  for (const epoch of epochs) {
-    if (epoch.index < log.rows.end || epoch.index >= end.index) continue;
+  const next = { index: logIndex(log.rows.end), offset: log.nextOffset };
+  for (const [at, told] of epochs.entries()) {
+    const epoch = told.index < next.index ? { ...told, ...next } : told;
+    if (epoch.index >= Math.min(end.index, (epochs.at(at + 1) ?? end).index)) continue;
     keepHole(log, { endIndex: epoch.index, nextOffset: epoch.offset });
     if (epoch.term !== log.lastTerm) log.epochs.push(epoch);
     log.lastTerm = epoch.term;

@@ -4,7 +4,7 @@
 import { expect, test } from "bun:test";
 
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
-import { rowKinds } from "../../src/journal/control-rows.ts";
+import { isMoved, rowKinds } from "../../src/journal/control-rows.ts";
 import type { Journal, LogEntry } from "../../src/journal/journal.ts";
 import { damageAt } from "../../src/journal/lost-entries.ts";
 import { flatFile } from "../../src/journal/memory-store.ts";
@@ -212,6 +212,41 @@ test("where the note of a seal is lost, what segments have behind a hole is not 
   const whole = logs.at(-1)!.flatMap(({ index, text }) => (index === 2 ? [] : text));
   expect(await world.until(wholeEntries(journal, 1))).toEqual(whole);
   expect(damageAt(journal.state(replica), 2)).toMatchObject({ baseOffset: 1, offsetCount: 1 });
+});
+
+test.each(["lost", "whole"])(
+  "a hole behind a %s note of a seal keeps its offsets",
+  async (note) => {
+    const world = new VirtualWorld(1);
+    let { store } = await written(world, tails["one entry"]);
+    const journal = await open(world, store);
+    await world.run(2_000);
+    const entries = [entryOf(slabs, { index: 3, term: 1, baseOffset: 2 })];
+    await world.until(journal.enqueue({ replica, entries }));
+    store = store.crash("power");
+    for (const { heads, garble } of store.flushes())
+      if (heads.some(({ kind }) => isMoved(kind) || (kind === rowKinds.sealed && note === "lost")))
+        garble();
+    for (let starts = 0; starts < 3; starts++, store = store.crash("power")) {
+      const found = (await open(world, store)).state(replica);
+      expect(damageAt(found, 2)).toMatchObject({ index: 2, baseOffset: 1, offsetCount: 1 });
+    }
+  },
+);
+
+test("a tail that gave way to a lost second snapshot stays gone", async () => {
+  const world = new VirtualWorld(1);
+  let { store } = await written(world, [
+    ["reset", 4, 2],
+    ["put", 4, 2, 9],
+    ["reset", 7, 3],
+    ["put", 7, 3],
+  ]);
+  store.flushes().at(-3)!.garble();
+  for (let starts = 0; starts < 2; starts++, store = store.crash("power")) {
+    const found = await world.until(wholeEntries(await open(world, store), 1));
+    expect(found).toEqual(["7 of term 3 at offset 6"]);
+  }
 });
 
 /** As wholeEntries() after an accepted loss, without the jump of offsets. */
