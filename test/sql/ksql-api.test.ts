@@ -255,6 +255,16 @@ test.each([
   60_000,
 );
 
+test("a script that is given up for a closed sending side is no success", async () => {
+  using parts = spyOn(ScriptCall.prototype, "parts");
+  parts.mockImplementation(function (this: ScriptCall) {
+    parts.mockRestore();
+    Object.defineProperty(this.call.context.request, "signal", { value: AbortSignal.abort() });
+    return this.parts();
+  });
+  expect((await post("/ksql", { ksql: "CREATE TYPE never AS INT;" })).status).toBe(503);
+});
+
 test("through a proxy the rows that were stored before a stop are acknowledged", async () => {
   const closing = new AbortController();
   using _ = stoppingAt(closing.signal);

@@ -121,6 +121,10 @@ export class ScriptCall {
         if (this.#script !== undefined) check({ isCutShort: false });
         if (item !== "") yield item;
       }
+      if (this.#script?.isOver === false && this.call.context.request.signal.aborted) {
+        const detail = "The script was given up: keep the sending side open until it is answered";
+        throw new Fault("overloaded", detail, { sideEffects: "unknown" });
+      }
     } finally {
       stop();
       check({ isCutShort: this.#script?.isOver !== true });
