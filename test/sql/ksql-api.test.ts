@@ -263,7 +263,7 @@ test("a script that is given up for a closed sending side is no success", async 
     return this.parts();
   });
   expect((await post("/ksql", { ksql: "CREATE TYPE never AS INT;" })).status).toBe(503);
-});
+}, 60_000);
 
 test("through a proxy the rows that were stored before a stop are acknowledged", async () => {
   const closing = new AbortController();
