@@ -172,6 +172,14 @@ export class LocalBroker implements Broker {
     return this.#parts.host.clock.unconfirmedMs;
   }
 
+  /** The fit nodes that hear this one can change the metadata without it. */
+  get hearsOtherMajority(): boolean {
+    const { host, controller } = this.#parts;
+    const { voters } = controller.replica.members;
+    const fit = host.peers().flatMap((peer) => (peer.hearsUs && peer.healthy ? peer.nodeId : []));
+    return 2 * voters.filter(({ nodeId }) => fit.includes(nodeId)).length > voters.length;
+  }
+
   /** The mark of a lost vote that does no harm is none. Cost: every replica, once there was some. */
   get replicasWithDamage(): number {
     const { journal, nodeId } = this.#parts;

@@ -6,16 +6,18 @@ import type { Timer, World } from "../world.ts";
 
 const askMsMax = 5_000;
 /** Longer than an election. */
-const warnAfterMs = 15_000;
+export const warnAfterMs = 15_000;
 
 export interface FreshnessParts {
   readonly world: World;
-  /** Left out: it never counts as stale. */
+  /** Left out: no age alone makes it stale. */
   readonly staleMsMax?: number;
   /** Whether the node had caught up when it started. */
   readonly isFresh: boolean;
   /** ok: all that was committed before the call is known here. */
   readonly catchUp: () => Promise<{ readonly ok: boolean }>;
+  /** Its own disk keeps the node behind, not a cut: it would pass a revoked key's requests on for ever. Left out: never. */
+  readonly isHeldByDisk?: () => boolean;
   /** Hears when warning() begins and ends. */
   readonly onWarning: (warning: string | null) => void;
 }
@@ -25,6 +27,8 @@ export class Freshness {
   /** Monotonic ms; -Infinity: not since the start. */
   #confirmedAt: number;
   #timer: Timer | null = null;
+  /** Until the next confirmation. */
+  #isHeld = false;
   #hasWarned = false;
   #isClosed = false;
 
@@ -40,8 +44,8 @@ export class Freshness {
   }
 
   get isStale(): boolean {
-    const { staleMsMax } = this.#parts;
-    return staleMsMax !== undefined && this.#ageMs > staleMsMax;
+    const { staleMsMax = Infinity } = this.#parts;
+    return this.#isHeld || this.#ageMs > staleMsMax;
   }
 
   /** For a person; null: all is well. */
@@ -63,11 +67,12 @@ export class Freshness {
   }
 
   async #ask(): Promise<void> {
-    const { world, catchUp, onWarning, staleMsMax = Infinity } = this.#parts;
+    const { world, catchUp, isHeldByDisk, onWarning, staleMsMax = Infinity } = this.#parts;
     const askedAt = world.monotonic();
     const { ok } = await catchUp();
     if (this.#isClosed) return;
     if (ok) this.#confirmedAt = askedAt;
+    this.#isHeld = !ok && this.#ageMs >= warnAfterMs && (this.#isHeld || isHeldByDisk?.() === true);
     const warning = this.warning();
     if (this.#hasWarned !== (warning !== null)) onWarning(warning);
     this.#hasWarned = warning !== null;

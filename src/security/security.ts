@@ -349,7 +349,7 @@ const expired = refuse("authentication_failed", "The credential has expired");
 const revoked = refuse("authentication_failed", "The credential was revoked");
 const stale = refuse(
   "security_metadata_stale",
-  "This node has not heard the controller for longer than --auth-stale-max, so it may not know of a revocation. Ask another node",
+  "This node has not heard the controller for longer than --auth-stale-max, or its disk takes no changes, so it may not know of a revocation. Ask another node",
   { retryAfterMs: 1_000 },
 );
 const unaudited = refuse(

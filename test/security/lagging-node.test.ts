@@ -2,6 +2,8 @@
 
 import { expect, test } from "bun:test";
 import { anonymous } from "../../src/authorize.ts";
+import { silentLog as log } from "../../src/node/logs.ts";
+import { openSecurity } from "../../src/node/security.ts";
 import { addApiKey, revokeApiKey } from "../../src/security/api-keys.ts";
 import { alterQuota } from "../../src/security/quota-table.ts";
 import { alterUser } from "../../src/security/scram-users.ts";
@@ -42,3 +44,37 @@ test("a node that lags revokes a key, removes a password and changes a quota tha
     { quota: { rates: { producer_byte_rate: 1, consumer_byte_rate: 2 } } },
   ]);
 }, 30_000);
+
+test.each([
+  ["has failed", true],
+  ["hangs", true],
+  ["is slow", false],
+  ["hangs behind a cut", false],
+])(
+  "a node whose disk %s refuses callers: %p",
+  async (fate, refuses) => {
+    const cluster = await BrokerCluster.of(3);
+    const [{ world }, node] = [cluster, cluster.node(3)];
+    const { journal } = node.broker.internals;
+    const options = { auth: { mode: "on" } } as const;
+    const needs = { world, journal, log, options, key: null, opened: { dir: null } };
+    const calls = { serve: () => null, call: async () => ({ head: true }) };
+    const security = await cluster.until(openSecurity(needs, node.broker, calls as never));
+    await world.run(1_000);
+    const usualMs = node.diskMs.append;
+    if (fate === "has failed") node.store.disk.failNext("append", "storage_failed");
+    else node.diskMs.append = fate === "is slow" ? 14_000 : 35_000;
+    const { controller } = cluster.node(1).broker;
+    must(await cluster.until(controller.submit({ kind: "changeSecurity", changes: [] })));
+    await world.run(5_000);
+    expect(security.unavailable(anonymous)).toBeNull();
+    if (fate === "hangs behind a cut") cluster.network.isolate(3);
+    await world.run(25_000);
+    expect(security.unavailable(anonymous)?.code === "security_metadata_stale").toBe(refuses);
+    if (fate !== "hangs") return;
+    node.diskMs.append = usualMs;
+    await world.run(15_000);
+    expect(security.unavailable(anonymous)).toBeNull();
+  },
+  30_000,
+);
