@@ -1,9 +1,9 @@
 // The schema pages, and records that have a schema.
 
-import { test } from "bun:test";
+import { expect, test } from "bun:test";
 import { startBroker } from "../../../src/testing/index.ts";
 import { order, orderSchemas, register } from "../../registry/order-schemas.ts";
-import { ask, visit } from "./visit.ts";
+import { ask, phone, visit } from "./visit.ts";
 
 test("a schema is registered, refused, changed and deleted, and its records are shown as JSON", async () => {
   await using broker = await startBroker();
@@ -36,6 +36,8 @@ test("a schema is registered, refused, changed and deleted, and its records are 
   });
   await tab.click("Schemas");
   await tab.sees("td.name", ["orders-value", "returns-value"]);
+  await tab.page.setViewportSize({ ...phone, width: 360 });
+  expect(await tab.page.$eval("h1", (title) => title.scrollWidth - title.clientWidth)).toBe(0);
   await tab.isAccessible("schemas");
   await tab.enter({ "Name prefix": "ret" });
   await tab.sees("td.name", ["returns-value"]);
