@@ -15,6 +15,8 @@ interface Settled {
 }
 
 const leasesMax = 2_000;
+/** Together longer than a failover. */
+const leaseAgainAfterMs = [250, 1_000, 2_000, 4_000];
 
 export const lease: Run = async (call) => {
   const { options, positionals, terminal } = call;
@@ -91,7 +93,15 @@ function leaseIn(line: string): string {
   throw new Failure(`This line names no lease: ${line.slice(0, 80)}`);
 }
 
-async function post<Answer>({ options, positionals }: Invocation, verb: string, body: object) {
+async function post<Answer>(call: Invocation, verb: string, body: object) {
+  const { options, positionals, terminal } = call;
   const path = `/v1/groups/${segment(positionals[0])}/${verb}`;
-  return (await new Client(options).ask(path, { method: "POST", body })).json as Answer;
+  const client = new Client(options);
+  // To settle twice could report as lost what the first try has done.
+  for (const ms of verb === "lease" ? leaseAgainAfterMs : []) {
+    const { status, json } = await client.ask(path, { method: "POST", body, accept: [503] });
+    if (status !== 503) return json as Answer;
+    await terminal.pause(ms);
+  }
+  return (await client.ask(path, { method: "POST", body })).json as Answer;
 }

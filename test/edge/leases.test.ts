@@ -216,6 +216,21 @@ test("the commands settle what they have leased", async () => {
   expect(configs.out).toMatch(/share.delivery.count.limit +3 +group/);
 });
 
+test.each([
+  [2, 0, "No record is available"],
+  [Infinity, 1, "rivulet: Away (node_unreachable)"],
+])("queue lease, refused %p times with 503, exits with %p", async (refusals, code, err) => {
+  using node = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: ({ method }) =>
+      method === "POST" && refusals-- > 0
+        ? Response.json({ code: "node_unreachable", detail: "Away" }, { status: 503 })
+        : Response.json({ records: [] }),
+  });
+  expect(await runLine(`queue lease g t --url ${node.url.origin}`)).toMatchObject({ code, err });
+});
+
 test("queue ack settles each line as it comes, not at the end of a slow pipe", async () => {
   const { group } = await queueOf("a", "b");
   const { out } = await run(`queue lease ${group} ${group} --max 2`);
