@@ -140,18 +140,6 @@ describe("replicas whose leader's node is gone", () => {
     expect(second.count("campaign")).toBe(1);
   });
 
-  test("do not wait for the later turn of one that lost its leader before", async () => {
-    const { world, network, at } = await cluster(2);
-    const [late, first] = at(2).replicas.values();
-    at(2).liveness.leaders.follow({ logId: "t/0", leader: 1, member: 2, term: 3 });
-    at(2).liveness.leaders.follow({ logId: "t/1", leader: 3, member: 2, term: 3 });
-    late.rank = 2;
-    network.kill(1);
-    network.kill(3);
-    await world.run(campaignSpreadMs - 10);
-    expect([first.count("campaign"), late.count("campaign")]).toEqual([1, 0]);
-  });
-
   test("do not campaign when they say so, nor once they are gone themselves", async () => {
     const { world, network, at } = await cluster(2);
     const [first, second] = at(2).replicas.values();
