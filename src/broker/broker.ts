@@ -241,8 +241,10 @@ export interface PartitionLeadership {
   readonly leaderEpoch: number;
   /** Node ids, the preferred leader first. */
   readonly replicas: readonly number[];
-  /** Nodes whose replica was lost, damaged or restored, and is not replaced yet. */
-  readonly inDoubt: readonly number[];
+  /** Other nodes, which keep their replica until a move ends. */
+  readonly leaving: readonly number[];
+  /** Of both, those whose replica is neither still copied, nor lost, damaged or restored. */
+  readonly whole: readonly number[];
   /** Learners, for the readers of their regions. */
   readonly readers: readonly number[];
 }

@@ -10,7 +10,8 @@
 
 import type { Change } from "../cluster/cluster-state.ts";
 import type { Controller } from "../cluster/controller.ts";
-import { readersOf } from "../cluster/topic-state.ts";
+import { idsOf } from "../cluster/layout.ts";
+import { includes, likelyVoters, newcomersOf, readersOf } from "../cluster/topic-state.ts";
 import { sleep, type World } from "../world.ts";
 import { isInDoubt } from "./assignments.ts";
 import type { PartitionLeadership } from "./broker.ts";
@@ -58,9 +59,9 @@ export class KnownLeaders {
 
   /** In order of partition. */
   of(topic: Topic, connection?: object): readonly PartitionLeadership[] {
-    const { logs, controller } = this.#parts;
+    const { logs } = this.#parts;
     const hidesEpochs = connection !== undefined && this.#introduce(topic.name, connection);
-    return topic.state.assignments.map((replicas, partition) => {
+    return topic.state.assignments.map((_, partition) => {
       const logId = topic.logId(partition);
       const leader = logs.leaderOf(logId);
       if (leader === null || !logs.isFollowed(logId)) this.#askSoon(logId);
@@ -68,13 +69,26 @@ export class KnownLeaders {
         partition,
         leader,
         leaderEpoch: hidesEpochs ? -1 : logs.leaderEpochOf(logId),
-        replicas: replicas.map(({ nodeId }) => nodeId),
-        inDoubt: [...replicas, ...(topic.state.moves.get(partition)?.removing ?? [])]
-          .filter((one) => isInDoubt(one, replicas, controller.state.nodes))
-          .map(({ nodeId }) => nodeId),
-        readers: readersOf(topic.state, partition).map(({ nodeId }) => nodeId),
+        ...this.#replicas(topic, partition, leader),
       };
     });
+  }
+
+  #replicas({ state }: Topic, partition: number, leader: number | null) {
+    const { nodes } = this.#parts.controller.state;
+    const wanted = state.assignments[partition];
+    const all = [...wanted, ...(state.moves.get(partition)?.removing ?? [])];
+    const inDoubt = idsOf(all.filter((one) => isInDoubt(one, wanted, nodes)));
+    const copying = newcomersOf(state, partition);
+    const voting = idsOf(likelyVoters(state, partition).filter((one) => !includes(copying, one)));
+    const readers = idsOf(readersOf(state, partition));
+    const held = idsOf(all).filter((id, at, ids) => ids.indexOf(id) === at && !readers.includes(id));
+    return {
+      replicas: idsOf(wanted),
+      leaving: held.slice(wanted.length),
+      whole: held.filter((id) => (id === leader || voting.includes(id)) && !inDoubt.includes(id)),
+      readers,
+    };
   }
 
   /** For who must not act on what is only remembered. */

@@ -22,6 +22,7 @@ import type {
   TopicListQuery,
   TopicView,
 } from "./broker.ts";
+import { withLeaving } from "../cluster/topic-state.ts";
 import type { Refusal } from "../errors.ts";
 import type { PartitionBounds } from "../partition/append.ts";
 import type { PartitionReports } from "./leader-reports.ts";
@@ -195,7 +196,7 @@ export class Topic {
   ): readonly PartitionDescription[] | Promise<readonly PartitionDescription[]> {
     const isWanted = (_: unknown, partition: number): boolean =>
       onNode === undefined ||
-      this.#state.assignments[partition].some((one) => one.nodeId === onNode);
+      idsOf(withLeaving(this.#state, partition)).includes(onNode);
     const describe = (told: PartitionReports) => this.#described(told).filter(isWanted);
     const reports = reportsAwake(this.#logs, this.logIds().filter(isWanted));
     return reports instanceof Promise ? reports.then(describe) : describe(reports);

@@ -106,6 +106,15 @@ export function newcomersOf(topic: TopicState, partition: number): Assignment {
     .filter((one, i) => former.filter((it) => it.incarnation < one.incarnation).length > i);
 }
 
+/** The metadata does not say who votes during a move. The oldest replicas do, as a rule: new ones are learners until it ends. */
+export function likelyVoters(topic: TopicState, partition: number): Assignment {
+  const [wanted, move] = [topic.assignments[partition], topic.moves.get(partition)];
+  if (move?.settled !== false) return wanted;
+  if (move.sole.length > 0) return move.sole;
+  const byAge = [...wanted, ...move.removing].sort((a, b) => a.incarnation - b.incarnation);
+  return byAge.slice(0, Math.max(wanted.length, move.initial.length));
+}
+
 type Changed = { readonly ok: true; readonly topic: TopicState } | Refusal;
 type Fresh = () => number;
 

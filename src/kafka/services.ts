@@ -13,7 +13,7 @@ import { Groups, Records } from "./records.ts";
 import { ReturnedPartitions } from "./returned-partitions.ts";
 import { ShareSessions } from "./share-sessions.ts";
 
-export interface ShownLeadership extends Omit<PartitionLeadership, "inDoubt"> {
+export interface ShownLeadership extends Omit<PartitionLeadership, "whole"> {
   readonly inSyncReplicas: readonly number[];
 }
 
@@ -100,12 +100,13 @@ export class Services {
     return real.map(({ partition, leader }) => ({
       partition,
       leader: leader === null ? null : nodeId,
+      leaving: [],
       ...alone,
     }));
   }
 
   /** A partition that nobody leads yet is elected by its first request, at whichever node. In sync are
-   *  those whose node lives, unless they are in doubt. */
+   *  the whole replicas whose node lives. */
   realLeaders(topic: string, connection?: object): readonly ShownLeadership[] {
     const found = this.broker.topics.leaders(topic, connection);
     if ("ok" in found) return [];
@@ -116,7 +117,7 @@ export class Services {
       2 * replicas.filter(isUp).length <= replicas.length &&
       !cluster.isInMinority() &&
       records.isOffline(topic, partition);
-    return found.map(({ partition, leader, leaderEpoch, replicas, inDoubt, readers }) => ({
+    return found.map(({ partition, leader, leaderEpoch, replicas, leaving, whole, readers }) => ({
       partition,
       // A dead leader is not among the brokers, and Java's admin client would wait a minute for its address.
       ...(leader !== null && isUp(leader)
@@ -126,8 +127,9 @@ export class Services {
             leaderEpoch: -1,
           }),
       replicas,
+      leaving,
       readers: readers.filter(isUp),
-      inSyncReplicas: replicas.filter((node) => isUp(node) && !inDoubt.includes(node)),
+      inSyncReplicas: whole.filter(isUp),
     }));
   }
 

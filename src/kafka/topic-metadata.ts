@@ -68,13 +68,13 @@ export async function describeTopic(
       ? { topicAuthorizedOperations: authorizedOperations({ type: "topic", name }, call) }
       : {}),
     partitions: partitions.map(
-      ({ partition, leader, leaderEpoch, replicas, readers, inSyncReplicas }) => ({
+      ({ partition, leader, leaderEpoch, replicas, leaving, readers, inSyncReplicas }) => ({
         errorCode: leader === null ? errorCodes.leaderNotAvailable : 0,
         partitionIndex: partition,
         leaderId: leader ?? -1,
         leaderEpoch,
         // Java's consumer ignores a preferred replica that is not listed.
-        replicaNodes: [...replicas, ...readers],
+        replicaNodes: [...replicas, ...leaving, ...readers],
         isrNodes: [...inSyncReplicas, ...readers],
         offlineReplicas: [],
       }),

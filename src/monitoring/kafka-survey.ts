@@ -10,9 +10,9 @@
 import type { GroupPartition } from "../broker/group-overview.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import type { Topic } from "../broker/topics.ts";
-import { withLeaving } from "../cluster/topic-state.ts";
+import { likelyVoters, withLeaving } from "../cluster/topic-state.ts";
 import type { GroupLag } from "./group-survey.ts";
-import { allTopics, likelyVoters, offlinePartitions } from "./node-samples.ts";
+import { allTopics, offlinePartitions } from "./node-samples.ts";
 
 export interface Place {
   readonly topic: Topic;
@@ -118,7 +118,7 @@ async function ownPartitions(
   return candidates
     .map(({ topic, partition }) => {
       const report = reports.get(topic.logId(partition));
-      const whole = report?.members.filter((one) => one.inSync) ?? likelyVoters(topic, partition);
+      const whole = report?.members.filter((one) => one.inSync) ?? likelyVoters(topic.state, partition);
       // Raft takes a dead replica of an idle partition for one that has everything; a person does not.
       const inSync = whole.filter((one) => runs(one.nodeId)).length;
       const replicas = topic.state.assignments[partition].map((one) => one.nodeId);

@@ -6,6 +6,7 @@
 import type { LocalBroker } from "../broker/local-broker.ts";
 import type { Topic, Topics } from "../broker/topics.ts";
 import type { Assignment } from "../cluster/commands.ts";
+import { likelyVoters } from "../cluster/topic-state.ts";
 import { majorityOf } from "../majority.ts";
 import { histogramOf, samplesOf, type Sample } from "./samples.ts";
 
@@ -55,19 +56,10 @@ export function offlinePartitions(broker: LocalBroker, topic: Topic): number {
     const leader = topic.leaderOf(partition);
     if (leader !== null && broker.cluster.reaches(leader)) return false;
     return (
-      !reachesMajority(broker, likelyVoters(topic, partition)) || topic.missesLeader(partition)
+      !reachesMajority(broker, likelyVoters(topic.state, partition)) || topic.missesLeader(partition)
     );
   });
   return offline.length;
-}
-
-/** The metadata does not say who votes during a move. The oldest replicas do, as a rule: new ones are learners until it ends. */
-export function likelyVoters({ state }: Topic, partition: number): Assignment {
-  const [wanted, move] = [state.assignments[partition], state.moves.get(partition)];
-  if (move?.settled !== false) return wanted;
-  if (move.sole.length > 0) return move.sole;
-  const byAge = [...wanted, ...move.removing].sort((a, b) => a.incarnation - b.incarnation);
-  return byAge.slice(0, Math.max(wanted.length, move.initial.length));
 }
 
 function reachesMajority({ cluster }: LocalBroker, voters: Assignment): boolean {

@@ -253,6 +253,37 @@ test("elections and moves at a gateway go by the real replicas", async () => {
   expect(cluster.leaderOf("t", 3)?.nodeId).toBe(1);
 }, 30_000);
 
+test("during a move the former replica is shown, and the new one is not in sync", async () => {
+  const { cluster, world, services } = await atFirstNode({ advertise: gateway });
+  const { broker } = services;
+  must(await cluster.until(broker.topics.delete("t")));
+  const moves = [
+    { topic: "a", partition: 0, from: [1], nodes: [3] },
+    { topic: "b", partition: 0, from: [1, 2], nodes: [3, 2] },
+    { topic: "c", partition: 0, from: [1, 2], nodes: [1, 2, 3] },
+  ];
+  for (const { topic, from } of moves)
+    must(await cluster.until(broker.topics.create({ name: topic, replicas: [from] })));
+  const appends = moves.map((place) => ({ ...place, batch: batchOf("a") }));
+  await cluster.until(services.records.produce({ acks: "all", timeoutMs: 30_000, appends }));
+  const shown = (name: string) =>
+    cluster.until(ask(services, { name, version: 4, request: { topics: null } }));
+  cluster.node(3).diskMs.append = 400;
+  await cluster.until(broker.cluster.reassign(moves));
+  const during = [
+    { replicaNodes: [3, 1], isrNodes: [1] },
+    { replicaNodes: [3, 2, 1], isrNodes: [2, 1] },
+    { replicaNodes: [1, 2, 3], isrNodes: [1, 2] },
+  ];
+  const names = moves.map(({ topic: name }) => ({ name }));
+  expect(await shown("Metadata")).toMatchObject({ topics: during.map((one) => ({ partitions: [one] })) });
+  expect(await shown("DescribeLogDirs")).toMatchObject({ results: [{ topics: names }] });
+  await world.run(30_000);
+  expect(await shown("Metadata")).toMatchObject({
+    topics: moves.map(({ nodes }) => ({ partitions: [{ replicaNodes: nodes, isrNodes: nodes }] })),
+  });
+}, 30_000);
+
 test("after a restart of all nodes, a client that names a topic comes to hear epochs", async () => {
   const ways = { advertise: { host: "one.example", port: 9092 } };
   const { cluster, world, services: before } = await atFirstNode(ways);
