@@ -282,11 +282,15 @@ export async function askEveryCoordinator<Answer extends { readonly ok: true }>(
     (_, at) => topic?.log(at) ?? [],
   ).flat();
   const told = await Promise.all(
-    logs.map((log) => askCoordinator(log, { request, changesNothing: true }, where)),
+    logs.map(async (log) => {
+      const one = await askCoordinator(log, { request, changesNothing: true }, where);
+      if (one.ok || where !== "here" || one.code !== "not_leader_or_follower") return one;
+      if (log.finder.now() !== null || log.finder.offline() !== null) return null;
+      // Every node would leave it to another, and the client would take their lists for complete.
+      return refuse("coordinator_load_in_progress", "A coordinator is being elected");
+    }),
   );
-  const own = told.filter(
-    (one) => one.ok || where !== "here" || one.code !== "not_leader_or_follower",
-  );
+  const own = told.filter((one) => one !== null);
   return own.find((one) => !one.ok) ?? (own as Answer[]);
 }
 

@@ -82,7 +82,9 @@ export class KnownLeaders {
     const copying = newcomersOf(state, partition);
     const voting = idsOf(likelyVoters(state, partition).filter((one) => !includes(copying, one)));
     const readers = idsOf(readersOf(state, partition));
-    const held = idsOf(all).filter((id, at, ids) => ids.indexOf(id) === at && !readers.includes(id));
+    const held = idsOf(all).filter(
+      (id, at, ids) => ids.indexOf(id) === at && !readers.includes(id),
+    );
     return {
       replicas: idsOf(wanted),
       leaving: held.slice(wanted.length),

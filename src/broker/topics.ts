@@ -195,8 +195,7 @@ export class Topic {
     onNode?: number,
   ): readonly PartitionDescription[] | Promise<readonly PartitionDescription[]> {
     const isWanted = (_: unknown, partition: number): boolean =>
-      onNode === undefined ||
-      idsOf(withLeaving(this.#state, partition)).includes(onNode);
+      onNode === undefined || idsOf(withLeaving(this.#state, partition)).includes(onNode);
     const describe = (told: PartitionReports) => this.#described(told).filter(isWanted);
     const reports = reportsAwake(this.#logs, this.logIds().filter(isWanted));
     return reports instanceof Promise ? reports.then(describe) : describe(reports);

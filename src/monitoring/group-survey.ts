@@ -62,14 +62,18 @@ export class GroupSurvey {
 
   async #survey(): Promise<void> {
     const { world } = this.#parts;
-    this.#last = await surveyGroups(this.#parts).catch(() => ({ count: 0, groups: [] }));
+    this.#last = await surveyGroups(this.#parts, this.#last).catch(() => ({
+      count: 0,
+      groups: [],
+    }));
     const size = this.#last.groups.reduce((sum, { partitions }) => sum + 1 + partitions.length, 0);
     this.#restsUntil = world.monotonic() + Math.min(size * restMsEach, restMsMax);
   }
 }
 
-async function surveyGroups(parts: SurveyParts): Promise<SurveyedGroups> {
+async function surveyGroups(parts: SurveyParts, last: SurveyedGroups): Promise<SurveyedGroups> {
   const listed = await parts.broker.groups.list({ where: "here" });
+  if ("ok" in listed && listed.code === "coordinator_load_in_progress") return last;
   const names = "ok" in listed ? [] : listed.map(({ groupId }) => groupId).sort();
   const wanted = names.slice(0, groupsMax);
   const groups: GroupLag[] = [];

@@ -118,7 +118,8 @@ async function ownPartitions(
   return candidates
     .map(({ topic, partition }) => {
       const report = reports.get(topic.logId(partition));
-      const whole = report?.members.filter((one) => one.inSync) ?? likelyVoters(topic.state, partition);
+      const whole =
+        report?.members.filter((one) => one.inSync) ?? likelyVoters(topic.state, partition);
       // Raft takes a dead replica of an idle partition for one that has everything; a person does not.
       const inSync = whole.filter((one) => runs(one.nodeId)).length;
       const replicas = topic.state.assignments[partition].map((one) => one.nodeId);

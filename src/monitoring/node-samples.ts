@@ -56,7 +56,8 @@ export function offlinePartitions(broker: LocalBroker, topic: Topic): number {
     const leader = topic.leaderOf(partition);
     if (leader !== null && broker.cluster.reaches(leader)) return false;
     return (
-      !reachesMajority(broker, likelyVoters(topic.state, partition)) || topic.missesLeader(partition)
+      !reachesMajority(broker, likelyVoters(topic.state, partition)) ||
+      topic.missesLeader(partition)
     );
   });
   return offline.length;

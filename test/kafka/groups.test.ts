@@ -117,6 +117,8 @@ test("a group's type is listed in lower case, as by Kafka 4.4", async () => {
   await member.committed(1);
   await member.leave();
   await using client = await WireClient.connect(broker.kafka);
+  // Waits for the unused coordinators too.
+  await broker.fetch("/v1/groups");
   const body = { typesFilter: ["Classic"] };
   const { groups } = await client.ask({ name: "ListGroups", version: 5, body });
   expect(groups).toMatchObject([{ groupId: "billing", groupType: "classic" }]);

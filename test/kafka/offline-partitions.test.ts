@@ -1,6 +1,8 @@
 // Partitions without a majority must not hold up a client's other partitions. In virtual time.
 
 import { describe, expect, test } from "bun:test";
+import { askEveryCoordinator } from "../../src/broker/coordinators.ts";
+import type { LocalBroker } from "../../src/broker/local-broker.ts";
 import { Addresses, type Ways } from "../../src/kafka/addresses.ts";
 import type { Call } from "../../src/kafka/api.ts";
 import { Budget } from "../../src/kafka/budget.ts";
@@ -235,6 +237,21 @@ test("a search that gave up on one election refuses no write during the next", a
   expect(written).toMatchObject(places.map(() => ({ ok: true })));
 }, 30_000);
 
+test("a list does not pass over a coordinator whose election is slow", async () => {
+  const { cluster, world } = await atFirstNode({ gateway });
+  for (const node of cluster.nodes) node.crash();
+  await cluster.until(Promise.all(cluster.nodes.map((node) => node.start())));
+  await world.run(5_000);
+  for (const node of cluster.nodes) node.diskMs.append = 2_000;
+  // Nobody gets as far as a coordinator, so any topic will do.
+  const topic = (cluster.broker(1) as LocalBroker).internals.topics.byName("t");
+  const list = () => cluster.until(askEveryCoordinator(topic, {}, "here"));
+  expect(await list()).toMatchObject({ code: "coordinator_load_in_progress" });
+  for (const nodeId of [2, 3]) cluster.node(nodeId).crash();
+  await world.run(10_000);
+  expect(await list()).toEqual([]);
+}, 30_000);
+
 test("elections and moves at a gateway go by the real replicas", async () => {
   const { cluster, world, services } = await atFirstNode({ gateway });
   const topics = [{ name: "t", partitions: [{ partitionIndex: 1, replicas: [1, 2] }] }];
@@ -276,7 +293,9 @@ test("during a move the former replica is shown, and the new one is not in sync"
     { replicaNodes: [1, 2, 3], isrNodes: [1, 2] },
   ];
   const names = moves.map(({ topic: name }) => ({ name }));
-  expect(await shown("Metadata")).toMatchObject({ topics: during.map((one) => ({ partitions: [one] })) });
+  expect(await shown("Metadata")).toMatchObject({
+    topics: during.map((one) => ({ partitions: [one] })),
+  });
   expect(await shown("DescribeLogDirs")).toMatchObject({ results: [{ topics: names }] });
   await world.run(30_000);
   expect(await shown("Metadata")).toMatchObject({
