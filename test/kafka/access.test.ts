@@ -46,6 +46,9 @@ await until("an offset", async () =>
   JSON.stringify(await admin.ask(asked("OffsetCommit", { memberId: "" }))).includes('Code":0'),
 );
 await admin.ask(asked("CreateDelegationToken"));
+// Waits for the unused coordinators too.
+await broker.groups.list({ where: "anywhere" });
+await broker.transactions.list("anywhere");
 
 let users = 0;
 
