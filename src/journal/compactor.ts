@@ -263,6 +263,9 @@ export class Compactor {
       if (nextIndex > index) end = nextIndex;
       const last = entries.at(-1);
       if (last !== undefined && end < endIndex) log.rows.offsetOfHole(end, nextOffsetOf(last));
+      // A segment knows where its damaged entries end.
+      if (damage?.lastIndex === end - 1 && damage.file !== "" && end < endIndex)
+        log.rows.offsetOfHole(end, damage.nextOffset);
       if (damage !== null) lacking.push(damage);
       index = Math.max(index + 1, damage === null ? nextIndex : damage.lastIndex + 1);
     }

@@ -214,9 +214,9 @@ test("where the note of a seal is lost, what segments have behind a hole is not 
   expect(damageAt(journal.state(replica), 2)).toMatchObject({ baseOffset: 1, offsetCount: 1 });
 });
 
-test.each(["lost", "whole"])(
-  "a hole behind a %s note of a seal keeps its offsets",
-  async (note) => {
+test.each(["a lost note", "no harm", "a damaged entry"])(
+  "a hole behind a seal with %s keeps its offsets",
+  async (harm) => {
     const world = new VirtualWorld(1);
     let { store } = await written(world, tails["one entry"]);
     const journal = await open(world, store);
@@ -224,15 +224,28 @@ test.each(["lost", "whole"])(
     const entries = [entryOf(slabs, { index: 3, term: 1, baseOffset: 2 })];
     await world.until(journal.enqueue({ replica, entries }));
     store = store.crash("power");
+    if (harm === "a damaged entry") store.flip({ log: replica, index: 1 });
+    const lostKind = harm === "a lost note" ? rowKinds.sealed : null;
     for (const { heads, garble } of store.flushes())
-      if (heads.some(({ kind }) => isMoved(kind) || (kind === rowKinds.sealed && note === "lost")))
-        garble();
+      if (heads.some(({ kind }) => isMoved(kind) || kind === lostKind)) garble();
     for (let starts = 0; starts < 3; starts++, store = store.crash("power")) {
       const found = (await open(world, store)).state(replica);
       expect(damageAt(found, 2)).toMatchObject({ index: 2, baseOffset: 1, offsetCount: 1 });
     }
   },
 );
+
+test("a hole keeps its offsets when what was sealed before it is deleted", async () => {
+  const world = new VirtualWorld(1);
+  const { store } = await written(world, tails["two entries"]);
+  store.loseFlush({ log: replica, index: 2 });
+  const journal = await open(world, store);
+  await world.run(2_000);
+  const start = { index: logIndex(2), prevTerm: term(1), offset: offset(1) };
+  await world.until(journal.trim(replica, start));
+  const found = (await open(world, store.crash("power"))).state(replica);
+  expect(damageAt(found, 2)).toMatchObject({ index: 2, baseOffset: 1, offsetCount: 1 });
+});
 
 test("a tail that gave way to a lost second snapshot stays gone", async () => {
   const world = new VirtualWorld(1);

@@ -55,6 +55,13 @@ export const lostWriteMutants: readonly Mutant[] = [
     test: "test/journal/damage-alone.test.ts",
   },
   {
+    id: "a hole takes the offsets of the entries that were sealed before it",
+    file: "src/journal/full-files.ts",
+    find: "[...holes(), { log: -1, row }]",
+    replace: "[{ log: -1, row }]",
+    test: "test/journal/lost-cuts.test.ts",
+  },
+  {
     id: "a sole voter cuts its log without a copy of its state",
     file: "src/consensus/state-store.ts",
     find: "await this.#keepCopy(cutIndex);",
