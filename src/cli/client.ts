@@ -99,13 +99,15 @@ export class Client {
   }
 }
 
-/** A node that was removed or is stopping, and has done nothing, is passed over: its refusal is thrown, not answered. */
+const sendsAway = (code: unknown) => code === "shutting_down" || code === "security_metadata_stale";
+
+/** A node that was removed, stops or is behind, and has done nothing, is passed over: its refusal is thrown, not answered. */
 export function unlessLeaving(fetch: Fetch, urls: readonly string[]): Fetch {
   if (urls.length === 1) return fetch;
   return async (url, init) => {
     const response = await fetch(url, init);
     const problem = response.status === 503 ? parseJson(await response.clone().text()) : null;
-    if (isObject(problem) && problem.code === "shutting_down" && problem.sideEffects === "none")
+    if (isObject(problem) && sendsAway(problem.code) && problem.sideEffects === "none")
       throw new RivuletError(String(problem.detail), { code: problem.code, retryable: true });
     return response;
   };
@@ -215,7 +217,7 @@ const hints = {
 
 function hintFor(base: string, cause: unknown): string {
   const { code } = Object(cause) as { readonly code?: unknown };
-  if (code === "shutting_down") return hints.isDown;
+  if (sendsAway(code)) return hints.isDown;
   if (base.startsWith("https:")) return neverConnected(cause) ? hints.isDown : hints.noTrust;
   return code === "ECONNRESET" ? `${hints.noTls}. ${hints.isDown}` : hints.noNode;
 }

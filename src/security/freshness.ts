@@ -38,14 +38,18 @@ export class Freshness {
     void this.#ask();
   }
 
-  /** At least once since its start. */
-  get hasCaughtUp(): boolean {
-    return this.#confirmedAt !== -Infinity;
+  /** One that it does not know may be new. */
+  get mayLackCredentials(): boolean {
+    return this.#confirmedAt === -Infinity || this.isStale;
   }
 
   get isStale(): boolean {
+    return this.#isHeld || this.isTooOld;
+  }
+
+  get isTooOld(): boolean {
     const { staleMsMax = Infinity } = this.#parts;
-    return this.#isHeld || this.#ageMs > staleMsMax;
+    return this.#ageMs > staleMsMax;
   }
 
   /** For a person; null: all is well. */

@@ -161,7 +161,7 @@ export class Security {
   ): Authenticated | Promise<Authenticated> {
     const isKey = use === "bearer" && text.startsWith(apiKeyPrefix);
     // Clients give up at a 401. An expired token still gets one, to be renewed, and so does a cookie, for the login.
-    const mayBeNew = use === "bearer" && this.freshness?.hasCaughtUp === false;
+    const mayBeNew = use === "bearer" && this.freshness?.mayLackCredentials === true;
     const noted = (outcome: Authenticated): Authenticated => {
       if (
         outcome === keyUnknownYet ||
@@ -245,9 +245,10 @@ export class Security {
   }
 
   /** Why this node allows the caller nothing for now, whatever its rights; null: it decides as usual. */
-  unavailable({ principal }: Credential): Refusal | null {
+  unavailable({ principal }: Credential, describesCluster = false): Refusal | null {
     const isUnaudited = this.#auth.auditRequired === true && this.#sink?.isFull === true;
-    const isStale = this.freshness?.isStale === true;
+    // Only its own /metrics raise the alert of a bad disk.
+    const isStale = describesCluster ? this.freshness?.isTooOld : this.freshness?.isStale;
     if (!(isStale || isUnaudited) || principal === localUser) return null;
     return isStale ? stale : unaudited;
   }
@@ -317,7 +318,8 @@ export class Security {
     if (resource.type === "topic" && resource.name === auditTopic && changesSomething(action))
       return auditLogStays;
     if (this.audit.wouldFlood(caller, action)) return tooManyChanges;
-    const unavailable = this.unavailable(caller);
+    const describesCluster = action === "describe" && resource.type === "cluster";
+    const unavailable = this.unavailable(caller, describesCluster);
     if (unavailable !== null) return denial(unavailable.code);
     // With auth on, ended() has stopped such a caller before.
     if (this.#mode === "observe" && (caller.isRevoked() || this.world.now() >= caller.expiresAt))
@@ -342,7 +344,7 @@ const localCredential: Credential = { ...theNode, clientId: "local", mechanism: 
 
 const unknownYet = refuse(
   "security_metadata_stale",
-  "The credential is wrong, or too new for this node, which has not heard the controller since its start. Ask another node",
+  "The credential is wrong, or too new for this node, which has not caught up with the controller. Ask another node",
   { retryAfterMs: 1_000 },
 );
 const expired = refuse("authentication_failed", "The credential has expired");

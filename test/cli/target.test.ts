@@ -68,16 +68,16 @@ test("of several URLs, one whose node hangs is asked last", async () => {
   }
 });
 
-test("status passes over a removed node, though that answers probes", async () => {
+const refusals = ["shutting_down", "security_metadata_stale"];
+test.each(refusals)("status passes over a node that answers probes, but else %s", async (code) => {
   await using broker = await startBroker();
   using removed = Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
     fetch: ({ url }) =>
-      Response.json(
-        url.includes("/v1/") ? { code: "shutting_down", sideEffects: "none" } : { ready: false },
-        { status: 503 },
-      ),
+      Response.json(url.includes("/v1/") ? { code, sideEffects: "none" } : { ready: false }, {
+        status: 503,
+      }),
   });
   const { out } = await runLine(`status --json --url ${removed.url.origin},${broker.url}`);
   expect(JSON.parse(out)).toMatchObject({ ready: true, node: "1", cluster: { nodes: 1 } });

@@ -1,10 +1,11 @@
 // Changes of the security tables at a node that has not heard of the rows yet, in virtual time.
 
 import { expect, test } from "bun:test";
-import { anonymous } from "../../src/authorize.ts";
+import { anonymous, callerOf, theCluster } from "../../src/authorize.ts";
 import { silentLog as log } from "../../src/node/logs.ts";
 import { openSecurity } from "../../src/node/security.ts";
 import { addApiKey, revokeApiKey } from "../../src/security/api-keys.ts";
+import { theNode } from "../../src/security/principals.ts";
 import { alterQuota } from "../../src/security/quota-table.ts";
 import { alterUser } from "../../src/security/scram-users.ts";
 import { credentialOf } from "../../src/security/scram.ts";
@@ -71,6 +72,12 @@ test.each([
     if (fate === "hangs behind a cut") cluster.network.isolate(3);
     await world.run(25_000);
     expect(security.unavailable(anonymous)?.code === "security_metadata_stale").toBe(refuses);
+    const admin = callerOf({ ...theNode, principal: "User:admin" }, "");
+    expect(security.allows(admin, "alter", theCluster)).toBe(!refuses);
+    expect(security.allows(admin, "describe", theCluster)).toBe(true);
+    expect(await security.authenticate("unknown", "")).toMatchObject({
+      code: refuses ? "security_metadata_stale" : "authentication_failed",
+    });
     if (fate !== "hangs") return;
     node.diskMs.append = usualMs;
     await world.run(15_000);

@@ -45,7 +45,7 @@ export class Session {
   #mechanism: SaslMechanism | null = null;
   #login: { readonly mechanism: SaslMechanism; readonly framing: Framing; next: SaslRound } | null =
     null;
-  /** When the login began, the node may have lacked the credentials that were made while it was down. */
+  /** When the login began, the node may have lacked the credentials that were made while it was down or behind. */
   #wasBehind = false;
   /** These three in monotonic ms. */
   readonly #loginDueAt: number;
@@ -130,7 +130,7 @@ export class Session {
     if ("ok" in mechanism) return errorCode((this.failure = mechanism));
     if (this.#mechanism !== null)
       this.#renewsAt = Math.max(this.#now, this.#renewsAt + loginIntervalMsMin);
-    this.#wasBehind = this.#logins.security.freshness?.hasCaughtUp === false;
+    this.#wasBehind = this.#logins.security.freshness?.mayLackCredentials === true;
     this.#login = {
       mechanism,
       framing,
@@ -148,7 +148,7 @@ export class Session {
     await this.#until(failAt);
     if (codes[round.code].retryable) throw new ConnectionEnd(round.detail);
     if (this.#wasBehind && round.code === "authentication_failed")
-      throw new ConnectionEnd(`${round.detail}, but this node has not caught up since its start`);
+      throw new ConnectionEnd(`${round.detail}, but this node has not caught up`);
     return (this.failure = round);
   }
 
