@@ -154,6 +154,7 @@ export class LocalBroker implements Broker {
     | "calls"
     | "nodeId"
     | "logs"
+    | "host"
     | "controller"
     | "journal"
     | "producing"

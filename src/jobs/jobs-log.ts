@@ -23,6 +23,8 @@ export const jobLimits = {
 } as const;
 
 const planMs = 1_000;
+/** A node that says for so long that it is unfit (node-health.ts) or full gives up its tasks. */
+const unfitMsMax = 15_000;
 /** So that one batch holds them. */
 const plannedJobsMax = 100;
 const triesMax = 50;
@@ -35,7 +37,7 @@ export class JobsLog {
   readonly #log: FoldedLog<JobTable>;
   readonly #changed: (table: JobTable) => void;
   /** When each node was first seen as it is now. */
-  readonly #seen = new Map<number, { readonly isUp: boolean; readonly at: number }>();
+  readonly #seen = new Map<number, { readonly state: string; readonly at: number }>();
   #toldOffset = -1;
 
   /** `changed` is called whenever this node has read more. */
@@ -161,15 +163,18 @@ export class JobsLog {
   }
 
   #nodes(): PlannedNode[] {
-    const { controller, cluster } = this.#broker;
+    const { controller, cluster, internals } = this.#broker;
+    const unfit = internals.host.peers().filter((one) => one.live && (!one.healthy || one.isFull));
     const now = this.#world.monotonic();
     return Array.from(controller.state.nodes.values(), (node) => {
       const { nodeId, region, draining, maintenance } = node;
       const isUp = cluster.reaches(nodeId);
+      const state = !isUp ? "down" : unfit.some((one) => one.nodeId === nodeId) ? "unfit" : "up";
       const known = this.#seen.get(nodeId);
-      const seen = known?.isUp === isUp ? known : { isUp, at: now };
+      const seen = known?.state === state ? known : { state, at: now };
       this.#seen.set(nodeId, seen);
-      const isLeaving = draining || maintenance !== "none";
+      const isStuck = state === "unfit" && now - seen.at >= unfitMsMax;
+      const isLeaving = draining || maintenance !== "none" || isStuck;
       return { nodeId, region, isUp, sinceMs: now - seen.at, isLeaving };
     });
   }

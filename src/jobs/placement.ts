@@ -11,9 +11,9 @@ export interface PlannedNode {
   /** "eu", or "eu/a" with a zone. */
   readonly region: string | null;
   readonly isUp: boolean;
-  /** For how long it has been up, or down, as far as the planner has seen; ms. */
+  /** For how long it has been up, unfit or down, as far as the planner has seen; ms. */
   readonly sinceMs: number;
-  /** It is being drained, or about to restart. */
+  /** It is being drained, about to restart, or has long been unfit. */
   readonly isLeaving: boolean;
 }
 

@@ -48,8 +48,8 @@ export class Freshness {
   }
 
   get isTooOld(): boolean {
-    const { staleMsMax = Infinity } = this.#parts;
-    return this.#ageMs > staleMsMax;
+    const { staleMsMax } = this.#parts;
+    return staleMsMax !== undefined && this.#ageMs > staleMsMax;
   }
 
   /** For a person; null: all is well. */

@@ -51,37 +51,33 @@ test.each([
   ["hangs", true],
   ["is slow", false],
   ["hangs behind a cut", false],
-])(
-  "a node whose disk %s refuses callers: %p",
-  async (fate, refuses) => {
-    const cluster = await BrokerCluster.of(3);
-    const [{ world }, node] = [cluster, cluster.node(3)];
-    const { journal } = node.broker.internals;
-    const options = { auth: { mode: "on" } } as const;
-    const needs = { world, journal, log, options, key: null, opened: { dir: null } };
-    const calls = { serve: () => null, call: async () => ({ head: true }) };
-    const security = await cluster.until(openSecurity(needs, node.broker, calls as never));
-    await world.run(1_000);
-    const usualMs = node.diskMs.append;
-    if (fate === "has failed") node.store.disk.failNext("append", "storage_failed");
-    else node.diskMs.append = fate === "is slow" ? 14_000 : 35_000;
-    const { controller } = cluster.node(1).broker;
-    must(await cluster.until(controller.submit({ kind: "changeSecurity", changes: [] })));
-    await world.run(5_000);
-    expect(security.unavailable(anonymous)).toBeNull();
-    if (fate === "hangs behind a cut") cluster.network.isolate(3);
-    await world.run(25_000);
-    expect(security.unavailable(anonymous)?.code === "security_metadata_stale").toBe(refuses);
-    const admin = callerOf({ ...theNode, principal: "User:admin" }, "");
-    expect(security.allows(admin, "alter", theCluster)).toBe(!refuses);
-    expect(security.allows(admin, "describe", theCluster)).toBe(true);
-    expect(await security.authenticate("unknown", "")).toMatchObject({
-      code: refuses ? "security_metadata_stale" : "authentication_failed",
-    });
-    if (fate !== "hangs") return;
-    node.diskMs.append = usualMs;
-    await world.run(15_000);
-    expect(security.unavailable(anonymous)).toBeNull();
-  },
-  30_000,
-);
+])("a node whose disk %s refuses callers: %p", async (fate, refuses) => {
+  const cluster = await BrokerCluster.of(3);
+  const [{ world }, node] = [cluster, cluster.node(3)];
+  const { journal } = node.broker.internals;
+  const options = { auth: { mode: "on" } } as const;
+  const needs = { world, journal, log, options, key: null, opened: { dir: null } };
+  const calls = { serve: () => null, call: async () => ({ head: true }) };
+  const security = await cluster.until(openSecurity(needs, node.broker, calls as never));
+  await world.run(1_000);
+  const usualMs = node.diskMs.append;
+  if (fate === "has failed") node.store.disk.failNext("append", "storage_failed");
+  else node.diskMs.append = fate === "is slow" ? 14_000 : 35_000;
+  const { controller } = cluster.node(1).broker;
+  must(await cluster.until(controller.submit({ kind: "changeSecurity", changes: [] })));
+  await world.run(5_000);
+  expect(security.unavailable(anonymous)).toBeNull();
+  if (fate === "hangs behind a cut") cluster.network.isolate(3);
+  await world.run(25_000);
+  expect(security.unavailable(anonymous)?.code === "security_metadata_stale").toBe(refuses);
+  const admin = callerOf({ ...theNode, principal: "User:admin" }, "");
+  expect(security.allows(admin, "alter", theCluster)).toBe(!refuses);
+  expect(security.allows(admin, "describe", theCluster)).toBe(true);
+  expect(await security.authenticate("unknown", "")).toMatchObject({
+    code: refuses ? "security_metadata_stale" : "authentication_failed",
+  });
+  if (fate !== "hangs") return;
+  node.diskMs.append = usualMs;
+  await world.run(15_000);
+  expect(security.unavailable(anonymous)).toBeNull();
+});
