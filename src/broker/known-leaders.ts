@@ -77,16 +77,22 @@ export class KnownLeaders {
   #replicas({ state }: Topic, partition: number, leader: number | null) {
     const { nodes } = this.#parts.controller.state;
     const wanted = state.assignments[partition];
-    const all = [...wanted, ...(state.moves.get(partition)?.removing ?? [])];
+    const move = state.moves.get(partition);
+    const replicas = idsOf(wanted);
+    const readers = idsOf(readersOf(state, partition));
+    if (move === undefined || move.settled) {
+      const whole = replicas.filter((_, at) => !isInDoubt(wanted[at], wanted, nodes));
+      return { replicas, leaving: [], whole, readers };
+    }
+    const all = [...wanted, ...move.removing];
     const inDoubt = idsOf(all.filter((one) => isInDoubt(one, wanted, nodes)));
     const copying = newcomersOf(state, partition);
     const voting = idsOf(likelyVoters(state, partition).filter((one) => !includes(copying, one)));
-    const readers = idsOf(readersOf(state, partition));
     const held = idsOf(all).filter(
       (id, at, ids) => ids.indexOf(id) === at && !readers.includes(id),
     );
     return {
-      replicas: idsOf(wanted),
+      replicas,
       leaving: held.slice(wanted.length),
       whole: held.filter((id) => (id === leader || voting.includes(id)) && !inDoubt.includes(id)),
       readers,
