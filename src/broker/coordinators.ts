@@ -44,7 +44,7 @@ const questions: ReadonlySet<RequestKind> = new Set([
   "commitHistory",
   "useShareGroup",
 ]);
-/** How long a coordinator is waited for where a client only asks who it is, or for its offsets, ms. */
+/** How long a coordinator is waited for where a client only asks who it is, for its offsets or for a list, ms. */
 const findMs = 3_000;
 /** The same at a node that is cut off, before it guesses, ms. It paces a client that was sent to the wrong node. */
 const guessMs = 500;
@@ -283,6 +283,8 @@ export async function askEveryCoordinator<Answer extends { readonly ok: true }>(
   ).flat();
   const told = await Promise.all(
     logs.map(async (log) => {
+      // A list wakes the unused coordinators, and librdkafka does not repeat one that is refused.
+      if (where === "here") await log.finder.find(findMs, { skipsOffline: true });
       const one = await askCoordinator(log, { request, changesNothing: true }, where);
       if (one.ok || where !== "here" || one.code !== "not_leader_or_follower") return one;
       if (log.finder.now() !== null || log.finder.offline() !== null) return null;

@@ -252,6 +252,19 @@ test("a list does not pass over a coordinator whose election is slow", async () 
   expect(await list()).toEqual([]);
 }, 30_000);
 
+test("a list waits for the election that it causes, also without a replica", async () => {
+  const { cluster, world } = await atFirstNode({ gateway });
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "u", replicas: [[2, 3]] })));
+  await world.run(3_000);
+  for (const node of cluster.nodes) node.crash();
+  await cluster.until(Promise.all(cluster.nodes.map((node) => node.start())));
+  await world.run(5_000);
+  for (const node of cluster.nodes) node.diskMs.append = 550;
+  const topic = (cluster.broker(1) as LocalBroker).internals.topics.byName("u");
+  expect(topic?.partitions).toBe(1);
+  expect(await cluster.until(askEveryCoordinator(topic, {}, "here"))).toEqual([]);
+}, 30_000);
+
 test("elections and moves at a gateway go by the real replicas", async () => {
   const { cluster, world, services } = await atFirstNode({ gateway });
   const topics = [{ name: "t", partitions: [{ partitionIndex: 1, replicas: [1, 2] }] }];
