@@ -423,22 +423,22 @@ test.concurrent(
 );
 
 test.concurrent("a source makes its deleted topics anew as they were", async () => {
-  const log = join(files.path, "anew.log");
+  const log = join(files.path, "remade.log");
   writeFileSync(log, "one\n");
-  const wanted = { topic: "anew", "topic.creation.default.retention.ms": -1 };
-  await put("anew", { "connector.class": "file-source", file: "anew.log", ...wanted });
-  await task("anew", ({ report }) => report["records"] === 1);
+  const wanted = { topic: "remade", "topic.creation.default.retention.ms": -1 };
+  await put("remade", { "connector.class": "file-source", file: "remade.log", ...wanted });
+  await task("remade", ({ report }) => report["records"] === 1);
   const topics = Object.entries({
-    anew: { "retention.ms": "-1" },
-    "__connect_offsets.anew": { "cleanup.policy": "compact" },
+    remade: { "retention.ms": "-1" },
+    "__connect_offsets.remade": { "cleanup.policy": "compact" },
   });
   for (const [topic] of topics) expect((await ask(`DELETE /v1/topics/${topic}`)).status).toBe(200);
   appendFileSync(log, "two\n");
-  await task("anew", ({ report }) => report["records"] === 2);
+  await task("remade", ({ report }) => report["records"] === 2);
   for (const [topic, configs] of topics)
     expect((await ask(`GET /v1/topics/${topic}`)).json).toMatchObject({ configs });
-  expect(await broker.read("anew")).toHaveLength(1);
-  await ask("DELETE /connectors/anew");
+  expect(await broker.read("remade")).toHaveLength(1);
+  await ask("DELETE /connectors/remade");
 });
 
 test.concurrent("datagen writes Avro through the node's own registry", async () => {
