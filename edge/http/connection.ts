@@ -511,7 +511,6 @@ export class Connection implements Member {
   ): Promise<void> {
     const { answer, body } = sent;
     const framing: Framing = exchange.head.takesChunks ? "chunked" : "close";
-    this.#isEndless = framing === "close";
     const keep = sent.keep && framing === "chunked";
     // The stream may read the body, and 100 Continue cannot follow this head.
     if (exchange.head.expectsContinue) exchange.body?.want();

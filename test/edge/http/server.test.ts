@@ -446,6 +446,31 @@ describe.each(runtimes)("on %s", (_, bind) => {
     expect(client.text).not.toContain("chunked");
   });
 
+  test.each(["1.0", "1.1"])(
+    "a streamed answer by HTTP/%s goes on when its caller closes its sending side",
+    async (version) => {
+      listen(({ signal }) => ({
+        status: 200,
+        headers: {},
+        body: new ReadableStream({
+          start(controller) {
+            controller.enqueue(Buffer.from("first"));
+            signal.addEventListener("abort", () => {
+              controller.enqueue(Buffer.from("last"));
+              controller.close();
+            });
+          },
+        }),
+      }));
+      const client = line();
+      client.send(`GET / HTTP/${version}\r\nHost: x\r\n\r\n`);
+      await client.until(() => client.text.includes("first"));
+      client.socket.end();
+      await client.until(() => client.closed);
+      expect(client.text).toContain("last");
+    },
+  );
+
   test("an answer whose source fails on its way is no whole answer", async () => {
     listen(() => ({
       status: 200,
