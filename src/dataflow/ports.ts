@@ -64,6 +64,8 @@ export function source<V>(graph: Graph, spec: Source<V>): Flow<V> {
 
 export interface Sink<V> extends Named {
   readonly topic: string;
+  /** Its records are rows that must not expire: a missing topic is made compacted. */
+  readonly isCompacted?: boolean | undefined;
   /** Fetches or registers the schemas to write with; once, before the first record. */
   prepare?(registry: Registry): Promise<void>;
   /** `timestamp` defaults to the change's time. */

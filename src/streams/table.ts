@@ -116,10 +116,11 @@ export class Table<K, V> {
     return new Stream({ ...this.pipe, flow });
   }
 
-  /** Writes each change; a tombstone for a row that was deleted. */
+  /** Writes each change; a tombstone for a row that was deleted. A missing topic is made compacted, unless the table has windows. */
   to(topic: string, options: WriteOptions<K, V | null> & ChangesOptions = {}): void {
     const flow = emit(this.pipe.flow, { when: options.changes });
-    this.pipe.topics.write(topic, { ...this.pipe, flow }, options);
+    const isCompacted = !this.#hasWindows;
+    this.pipe.topics.write(topic, { ...this.pipe, flow }, { ...options, isCompacted });
   }
 
   /** Keeps the table where SQL can ask it and browsers can watch it. Throws TypeError for `retention` without windows. */

@@ -79,7 +79,11 @@ export class Topics {
     return { topics: this, flow, keySerde: options.key };
   }
 
-  write<K, V>(topic: string, { flow, keySerde }: Pipe<unknown>, options: WriteOptions<K, V>): void {
+  write<K, V>(
+    topic: string,
+    { flow, keySerde }: Pipe<unknown>,
+    options: WriteOptions<K, V> & { readonly isCompacted?: boolean },
+  ): void {
     const key: Serde<unknown> = options.key ?? keySerde ?? anyKey;
     const value: Serde<unknown> = options.value ?? json();
     this.serdes.push(key, value);
@@ -88,6 +92,7 @@ export class Topics {
     sink(flow, {
       name: options.name,
       topic,
+      isCompacted: options.isCompacted,
       encode(change) {
         const [itsKey, after] = [keyOf(change) as K, (change.after ?? null) as V];
         if (key.schemas) forgetOrigin(itsKey);

@@ -47,8 +47,6 @@ export interface Shard {
   readonly app: string;
   readonly shard: number;
   readonly shards: number;
-  /** false: a commit to a missing output topic is refused. */
-  readonly createTopics?: boolean;
 }
 
 export class Changelog {
@@ -61,7 +59,6 @@ export class Changelog {
   readonly #client: Client;
   readonly #world: World;
   readonly #fenceId: string;
-  readonly #createTopics: boolean | undefined;
   readonly #size = new PageSize(pageBytes);
   #fence: Fence | null = null;
   /** Where the next commit must begin. A recovery fences nobody, so an owner would else build on lost epochs. */
@@ -69,11 +66,10 @@ export class Changelog {
   /** Of the last page or commit, either of which meets a jump; monotonic ms. */
   #askedAt = 0;
 
-  constructor({ client, world, app, shard, createTopics }: Shard, topic: Topic) {
+  constructor({ client, world, app, shard }: Shard, topic: Topic) {
     this.#client = client;
     this.#world = world;
     this.#fenceId = namesOf(app).fence(shard);
-    this.#createTopics = createTopics;
     this.topic = topic.name;
     this.topicId = topic.topicId;
     this.restoredAt = topic.restoredAt;
@@ -115,7 +111,7 @@ export class Changelog {
   }
 
   /** Resolves with the offset behind the last row. Rows alone cost one flush, with outputs it is a transaction. */
-  async commit({ rows, outputs }: Commit, signal: AbortSignal): Promise<number> {
+  async commit({ rows, outputs, createTopics }: Commit, signal: AbortSignal): Promise<number> {
     const { topic, partition } = this;
     const fence = this.#fence!;
     const expectedOffset = this.#end;
@@ -131,7 +127,7 @@ export class Changelog {
     }
     const own = rows.map(({ key, value }) => ({ topic, partition, key, value }));
     const conditions = [{ topic, partition, expectedOffset }];
-    const options = { fence, conditions, createTopics: this.#createTopics, signal };
+    const options = { fence, conditions, createTopics, signal };
     const receipts = await this.#client.atomically([...outputs, ...own], options);
     const markerOffset = receipts.at(-1)!.offset + 1;
     // Should a marker be written twice, the next commit is refused, and reading finds the end.
@@ -173,6 +169,8 @@ export interface Commit {
   readonly outputs: readonly AtomicRecord[];
   /** A part of a huge epoch that counts already, and cannot be run again. */
   readonly isDecided?: true;
+  /** false: it is refused if a topic is missing. */
+  readonly createTopics?: boolean;
 }
 
 /** Makes the topic where it is missing. Throws Fault `state_mismatch` when it has another number of shards. */

@@ -3,6 +3,7 @@
 import type { RivuletError } from "../../../edge/client/client.ts";
 import type { InputRecord, OutputRecord } from "../../dataflow/ports.ts";
 import { Fault, messageOf } from "../../errors.ts";
+import { lacksTopic } from "../../jobs/client-errors.ts";
 import { limits } from "../../limits.ts";
 import { absentInputs, positionsAfter } from "./absent-inputs.ts";
 import {
@@ -25,7 +26,7 @@ import type { Task } from "./task.ts";
 import { claimView, definitionOf, viewRecord } from "./view-row.ts";
 import { withDeadline } from "./waiting.ts";
 
-/** Nothing of the epoch counts; the search for the record at fault goes on. */
+/** Nothing of the epoch counts, and it is run again at once: to find the record at fault, or to make a deleted topic anew. */
 export class EpochRefused extends Error {}
 
 interface Parts {
@@ -53,6 +54,8 @@ export class Ownership {
   readonly #parts: Parts;
   readonly #shape: Shape;
   readonly #counts = { restored: 0, epochs: 0, records: 0, late: 0, failed: 0 };
+  /** The output topics that have taken a commit. */
+  readonly #written = new Set<string>();
   #changelog!: Changelog;
   #epochs!: Epochs;
   #start: Positions = {};
@@ -238,13 +241,31 @@ export class Ownership {
         signal: this.#parts.over,
       };
       try {
-        return await withDeadline(this.#task.world, limit, (signal) =>
-          this.#changelog.commit(commit, signal),
-        );
+        return await withDeadline(this.#task.world, limit, (signal) => this.#write(commit, signal));
       } catch (error) {
         if (commit.isDecided !== true || !isRefusal(error)) throw error;
         commit = this.#withoutRefused(commit, error);
       }
+    }
+  }
+
+  /** A topic that a commit makes has the cluster's defaults, under which rows expire. So only a first commit to it may. */
+  async #write(commit: Commit, signal: AbortSignal): Promise<number> {
+    const { client, graph, createTopics = true } = this.#task;
+    if (!createTopics) return await this.#changelog.commit({ ...commit, createTopics }, signal);
+    const topics = [...new Set(commit.outputs.map(({ topic }) => topic))];
+    const isFirst = topics.some((topic) => !this.#written.has(topic));
+    for (const topic of isFirst ? topics : []) {
+      const sinks = graph.sinks.filter((sink) => sink.topic === topic);
+      if (sinks.length > 0 && sinks.every(({ isCompacted }) => isCompacted === true))
+        await topicOrNew(client, topic, { configs: { "cleanup.policy": "compact" }, signal });
+    }
+    try {
+      const offset = await this.#changelog.commit({ ...commit, createTopics: isFirst }, signal);
+      for (const topic of topics) this.#written.add(topic);
+      return offset;
+    } catch (error) {
+      throw !isFirst && lacksTopic(error) ? new EpochRefused() : error;
     }
   }
 

@@ -22,17 +22,15 @@ import { StateFile } from "./state-file.ts";
 import type { ViewLayout } from "./view-row.ts";
 
 export interface TaskOptions
-  extends
-    Processing,
-    Pick<AppSettings, "shards" | "onError">,
-    Pick<RunOptions, "report">,
-    Pick<Shard, "createTopics"> {
+  extends Processing, Pick<AppSettings, "shards" | "onError">, Pick<RunOptions, "report"> {
   /** Names its topics, groups and fences: see namesOf(). */
   readonly app: string;
   /** Default 0. */
   readonly shard?: number | undefined;
   /** By the name of a view. One without a layout has the members of its values as columns. */
   readonly layouts?: ReadonlyMap<string, ViewLayout> | undefined;
+  /** false: a missing output topic is not made, and ends the task. */
+  readonly createTopics?: boolean;
   readonly client: Client;
   readonly world: World;
   /** Of this task alone, while it runs. */

@@ -97,6 +97,35 @@ test("state of other operators, another input topic and a view's name that is ta
   expect(await rig.broker.lagOf("bank")).toBe(2);
 });
 
+test("a topic that is missing, or deleted under a running app, is made so that no row expires", async () => {
+  await using rig = await Rig.start();
+  const { admin } = rig.client;
+  const bank = app("bank");
+  const input = bank.stream("in");
+  input.to("copies");
+  input.groupByKey().count().to("counts");
+  input.groupByKey().count().to("mixed");
+  input.to("mixed");
+  rig.run({ graph: bank.graph });
+  const policiesAfter = async (key: string) => {
+    await rig.broker.send("in", keyed(key));
+    const hasKey = async () =>
+      (await readAll(rig.client, "counts")).some((one) => one.toJSON().key === key);
+    await until(`the count of ${key}`, hasKey);
+    const names = ["copies", "mixed", "counts", "bank-changelog"];
+    const topics = await Promise.all(names.map((name) => admin.describeTopic(name)));
+    return topics.map(({ configs }) => configs["cleanup.policy"]);
+  };
+  const wanted = ["delete", "delete", "compact", "compact"];
+  expect(await policiesAfter("x")).toEqual(wanted);
+  await admin.deleteTopic("counts");
+  await admin.deleteTopic("copies");
+  expect(await policiesAfter("y")).toEqual(wanted);
+  expect(await valuesOf(rig, "counts")).toEqual([1]);
+  await admin.deleteTopic("bank-changelog");
+  expect(await policiesAfter("z")).toEqual(wanted);
+});
+
 test("a new member of an aggregate stops the app, whatever onError says, and spoils no total", async () => {
   await using rig = await Rig.start();
   const run = (...names: string[]) => {
