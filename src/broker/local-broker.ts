@@ -24,6 +24,7 @@ import {
 } from "../consensus/replica-faults.ts";
 import type { AwaitedLearner, ReplicaHost } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
+import { majorityOf } from "../majority.ts";
 import type { LargeBatches } from "../partition/large-batches.ts";
 import type { TransactionMetrics } from "../transactions/metrics.ts";
 import type { World } from "../world.ts";
@@ -178,7 +179,7 @@ export class LocalBroker implements Broker {
     const { host, controller } = this.#parts;
     const { voters } = controller.replica.members;
     const fit = host.peers().flatMap((peer) => (peer.hearsUs && peer.healthy ? peer.nodeId : []));
-    return 2 * voters.filter(({ nodeId }) => fit.includes(nodeId)).length > voters.length;
+    return voters.filter(({ nodeId }) => fit.includes(nodeId)).length >= majorityOf(voters.length);
   }
 
   /** The mark of a lost vote that does no harm is none. Cost: every replica, once there was some. */

@@ -12,6 +12,7 @@
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import { compareEnds } from "../consensus/vote-floor.ts";
 import type { IndexRange, LogEnd } from "../journal/journal.ts";
+import { majorityOf } from "../majority.ts";
 import { includes, isSame } from "./topic-state.ts";
 
 export interface Candidate extends LogEnd {
@@ -71,7 +72,9 @@ export function isLost(copies: readonly Candidate[], silent: ReadonlySet<number>
     return copy.part !== "none" && !isFurther(copy, end) && !isFurther(copy.floor ?? end, end);
   };
   const isElected = (end: LogEnd, halves = best.voters): boolean =>
-    halves.every((half) => half.filter((one) => votesFor(one, end)).length * 2 > half.length);
+    halves.every(
+      (half) => half.filter((one) => votesFor(one, end)).length >= majorityOf(half.length),
+    );
   return !best.voters.flat().some((voter) => {
     const copy = copyOf(voter);
     if (copy === undefined) return silent.has(voter.nodeId) && isElected(everything);

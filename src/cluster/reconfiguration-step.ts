@@ -18,6 +18,7 @@
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import type { MemberProgress, Members, MembersTarget } from "../consensus/replica.ts";
+import { majorityOf } from "../majority.ts";
 import { includes, isSame, sameSet, succeeds } from "./topic-state.ts";
 
 /** A learner that has had everything within this time may vote: it follows the live end. */
@@ -206,7 +207,7 @@ function withMajority(
   const active = (replica: ReplicaIdentity): boolean =>
     progressOf(progress, replica)?.active === true;
   const staying = voters.filter((replica) => active(replica) || includes(target.voters, replica));
-  const able = (some: Replicas): boolean => some.filter(active).length * 2 > some.length;
+  const able = (some: Replicas): boolean => some.filter(active).length >= majorityOf(some.length);
   return able(voters) ? voters : able(staying) ? staying : null;
 }
 
