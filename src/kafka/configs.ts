@@ -105,10 +105,36 @@ function changedList(before: string, value: string, adds: boolean): string {
   return (adds ? [...items, ...named] : items.filter((item) => !named.includes(item))).join(",");
 }
 
+interface Resource {
+  readonly resourceType: number;
+  readonly resourceName: string;
+}
+
+/** An answer for each entry. Those of a resource that is named twice are refused: one could undo the other. */
+export async function alterEach<R extends Resource & { readonly configs: readonly unknown[] }>(
+  resources: readonly R[],
+  alter: (resource: R) => Promise<Outcome>,
+  { budget }: Call,
+): Promise<(Resource & Outcome)[]> {
+  const keyOf = (one: R): string => `${one.resourceType} ${one.resourceName}`;
+  const repeats = new Map<string, boolean>();
+  await budget.map(resources, (one) => repeats.set(keyOf(one), repeats.has(keyOf(one))));
+  const answer = async (one: R) => {
+    const outcome = repeats.get(keyOf(one)) === true ? repeated : await alter(one);
+    return { resourceType: one.resourceType, resourceName: one.resourceName, ...outcome };
+  };
+  return await budget.each(resources, answer, ({ configs }) => configs.length);
+}
+
+const repeated: Outcome = {
+  errorCode: errorCodes.invalidRequest,
+  errorMessage: "The resource is changed twice",
+};
+
 /** Changes a topic's configs, or with `validateOnly` says whether that could be done. `changesFrom` is given the topic as it
  *  is now, also at a node that lags. */
 export async function alterTopicConfigs(
-  resource: { readonly resourceType: number; readonly resourceName: string },
+  resource: Resource,
   changesFrom: ChangesFrom,
   { validateOnly, call }: { readonly validateOnly: boolean; readonly call: Call },
 ): Promise<Outcome> {

@@ -52,10 +52,12 @@ export async function alterGroupConfigs(
   const unset = configs.find((one) => one.configOperation === operation.set && one.value === null);
   if (unset !== undefined)
     return { errorCode: errorCodes.invalidRequest, errorMessage: `${unset.name} needs a value` };
+  if (new Set(configs.map(({ name }) => name)).size < configs.length)
+    return { errorCode: errorCodes.invalidRequest, errorMessage: "A config is changed twice" };
   const changes = configs.map(({ name, configOperation, value }) => {
     return { name, value: configOperation === operation.delete ? null : value };
   });
-  const topic = changes.findLast(({ name }) => name === deadLetterConfig)?.value;
+  const topic = changes.find(({ name }) => name === deadLetterConfig)?.value;
   const mayName = changes.some(makesCopies)
     ? await mayNameDeadLetters(call, { groupId, topic })
     : true;

@@ -24,15 +24,19 @@ export async function distinct<T>(
   return [...firsts.values()];
 }
 
-/** Tells of an item whether another one has its key. */
-export async function findRepeated<T>(
-  items: readonly T[],
-  keyOf: (item: T) => unknown,
+/** Each topic once; `isRepeated`: it was named again. */
+export async function distinctTopics<
+  T extends { readonly name: string | null; readonly topicId?: string },
+>(
+  topics: readonly T[],
   budget: Budget,
-): Promise<(item: T) => boolean> {
-  const repeats = new Map<unknown, boolean>();
-  await budget.map(items, (item) => repeats.set(keyOf(item), repeats.has(keyOf(item))));
-  return (item) => repeats.get(keyOf(item))!;
+): Promise<readonly (T & { readonly isRepeated: boolean })[]> {
+  const byTopic = new Map<unknown, T & { readonly isRepeated: boolean }>();
+  await budget.map(topics, (topic) => {
+    const key = topic.name ?? topic.topicId;
+    byTopic.set(key, { ...topic, isRepeated: byTopic.has(key) });
+  });
+  return [...byTopic.values()];
 }
 
 /** Requests name a topic in one of three ways. */

@@ -12,15 +12,12 @@ test("kafka-reassign-partitions --verify may clear a node's throttles, and nobod
   const name = "leader.replication.throttled.rate";
   const clear = { name, configOperation: 1, value: null };
   const set = { name: "follower.replication.throttled.rate", configOperation: 0, value: "1" };
-  const resources = [[clear], [clear, set]].map((configs) => ({
-    resourceType: 4,
-    resourceName: "1",
-    configs,
-  }));
-  const body = { resources, validateOnly: false };
-  expect(await client.ask({ name: "IncrementalAlterConfigs", version: 1, body })).toMatchObject({
-    responses: [{ errorCode: 0 }, { errorCode: 42 }],
-  });
+  const alter = (...configs: object[]) => {
+    const resources = [{ resourceType: 4, resourceName: "1", configs }];
+    return client.ask({ name: "IncrementalAlterConfigs", version: 1, body: { resources } });
+  };
+  expect(await alter(clear)).toMatchObject({ responses: [{ errorCode: 0 }] });
+  expect(await alter(clear, set)).toMatchObject({ responses: [{ errorCode: 42 }] });
 }, 30_000);
 
 test("a topic config that does not exist may be deleted, and the items of a list may have blanks", async () => {
@@ -171,7 +168,8 @@ test("an ambiguous request neither deletes a topic nor resets its configs", asyn
     ["AlterConfigs", { resources: [retaining("-1"), retaining()] }, [42, 42]],
     ["AlterConfigs", { resources: [retaining("-1", "1000")] }, [42]],
     ["AlterConfigs", { resources: [retaining(null)] }, [42]],
-    ["DeleteTopics", { topicNames: ["orders", "other", "orders"] }, [42, 0, 42]],
+    ["IncrementalAlterConfigs", { resources: [retaining("-1"), retaining("1000")] }, [42, 42]],
+    ["DeleteTopics", { topicNames: ["orders", "other", "orders"] }, [42, 0]],
   ] as const)
     expect(await client.ask({ name, version: 1, body })).toMatchObject({
       responses: codes.map((errorCode) => ({ errorCode })),
@@ -179,6 +177,72 @@ test("an ambiguous request neither deletes a topic nor resets its configs", asyn
   const body = { resources: [{ ...retaining(), configurationKeys: ["retention.ms"] }] };
   expect(await client.ask({ name: "DescribeConfigs", version: 4, body })).toMatchObject({
     results: [{ configs: [{ value: "-1" }] }],
+  });
+}, 30_000);
+
+test("a repeated topic is refused once, and neither made nor given partitions", async () => {
+  await using broker = await startBroker();
+  await broker.createTopic("orders");
+  await broker.createTopic("other");
+  await using client = await WireClient.connect(broker.kafka);
+  const grown = ["orders", "other", "orders"].map((name, at) => ({ name, count: at + 2 }));
+  const made = [1, 2].map((numPartitions) => ({
+    name: "new",
+    numPartitions,
+    replicationFactor: 1,
+  }));
+  const topics = ["orders", "new"].map((name) => ({ name }));
+  const asked = { topics, allowAutoTopicCreation: false };
+  const growing = { topics: grown.map((one) => ({ ...one, assignments: null })) };
+  expect([
+    await client.ask({ name: "CreatePartitions", version: 3, body: growing }),
+    await client.ask({ name: "CreateTopics", version: 7, body: { topics: made } }),
+    await client.ask({ name: "Metadata", version: 9, body: asked }),
+  ]).toMatchObject([
+    { results: [{ name: "orders", errorCode: 42 }, { errorCode: 0 }] },
+    { topics: [{ errorCode: 42 }] },
+    { topics: [{ partitions: [{ partitionIndex: 0 }] }, { errorCode: 3 }] },
+  ]);
+}, 30_000);
+
+test("a group that is altered twice, or in one config twice, is refused", async () => {
+  await using broker = await startBroker();
+  await using client = await WireClient.connect(broker.kafka);
+  const group = { resourceType: 32, resourceName: "workers" };
+  const configs = [{ name: "consumer.session.timeout.ms", configOperation: 0, value: "50000" }];
+  const alter = (...resources: object[]) =>
+    client.ask({ name: "IncrementalAlterConfigs", version: 1, body: { resources } });
+  expect([
+    await alter({ ...group, configs }, { ...group, configs }),
+    await alter({ ...group, configs: [...configs, ...configs] }),
+    await alter({ ...group, configs }, { ...retaining("1000"), resourceName: "workers" }),
+  ]).toMatchObject(
+    [[42, 42], [42], [0, 3]].map((codes) => ({
+      responses: codes.map((errorCode) => ({ errorCode })),
+    })),
+  );
+}, 30_000);
+
+test("of a repeated partition DeleteRecords heeds the last offset, and a repeated group is deleted once", async () => {
+  await using broker = await startBroker();
+  await broker.createTopic("orders");
+  await broker.send("orders", [{ value: "a" }, { value: "b" }, { value: "c" }]);
+  await using client = await WireClient.connect(broker.kafka);
+  const below = (...offsets: number[]) => ({
+    name: "orders",
+    partitions: offsets.map((offset) => ({ partitionIndex: 0, offset })),
+  });
+  const topics = [below(3), below(2, 1)];
+  expect(await client.ask({ name: "DeleteRecords", version: 2, body: { topics } })).toMatchObject({
+    topics: [{ partitions: [{ errorCode: 0, lowWatermark: 1 }] }],
+  });
+  await client.ask({ name: "FindCoordinator", version: 1, body: { key: "g" } });
+  const partitions = [{ partitionIndex: 0, committedOffset: 1 }];
+  const commit = { groupId: "g", topics: [{ name: "orders", partitions }] };
+  await client.ask({ name: "OffsetCommit", version: 7, body: commit });
+  const body = { groupsNames: ["g", "g"] };
+  expect(await client.ask({ name: "DeleteGroups", version: 2, body })).toMatchObject({
+    results: [{ errorCode: 0 }],
   });
 }, 30_000);
 

@@ -5,7 +5,7 @@ import type { NewTopic } from "../../broker/broker.ts";
 import { describedConfig } from "../configs.ts";
 import { controllerErrorCode, errorCodes } from "../errors.ts";
 import { api, type Call } from "../api.ts";
-import { findRepeated, longList, shortList } from "../request-lists.ts";
+import { distinctTopics, longList, shortList } from "../request-lists.ts";
 import { array, bool, int16, int32, int8, list, string, uuid, noUuid } from "../../schema/field.ts";
 import { refuseMutation } from "../throttling.ts";
 
@@ -55,15 +55,15 @@ export const createTopics = api({
     }),
   },
   handle: async ({ topics, validateOnly }, call) => {
-    const isRepeated = await findRepeated(topics, ({ name }) => name, call.budget);
-    const answer = async (wish: Wish) => {
-      const { name } = wish;
+    const wishes = await distinctTopics(topics, call.budget);
+    const answer = async (wish: (typeof wishes)[number]) => {
+      const { name, isRepeated } = wish;
       const none = { name, topicId: noUuid, configs: [] };
-      if (!isRepeated(wish)) return { ...none, ...(await create(wish, { validateOnly }, call)) };
+      if (!isRepeated) return { ...none, ...(await create(wish, { validateOnly }, call)) };
       const errorMessage = `Topic ${name} is asked for twice`;
       return { ...none, errorCode: errorCodes.invalidRequest, errorMessage };
     };
-    return { topics: await call.budget.each(topics, answer, stepsOf) };
+    return { topics: await call.budget.each(wishes, answer, stepsOf) };
   },
 });
 

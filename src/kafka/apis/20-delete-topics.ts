@@ -3,7 +3,7 @@
 import { catchUpWith } from "../../broker/late-metadata.ts";
 import { errorCodes, errorFields } from "../errors.ts";
 import { api } from "../api.ts";
-import { findRepeated } from "../request-lists.ts";
+import { distinctTopics } from "../request-lists.ts";
 import { array, int16, int32, list, string, uuid, noUuid } from "../../schema/field.ts";
 import { refuseMutation } from "../throttling.ts";
 
@@ -28,14 +28,14 @@ export const deleteTopics = api({
     }),
   },
   handle: async ({ topics, topicNames }, call) => {
-    const asked =
+    const asked: readonly { readonly name: string | null; readonly topicId: string }[] =
       topicNames.length === 0
         ? topics
         : await call.budget.map(topicNames, (name) => ({ name, topicId: noUuid }));
-    const isRepeated = await findRepeated(asked, (one) => one.name ?? one.topicId, call.budget);
+    const once = await distinctTopics(asked, call.budget);
     return {
-      responses: await call.budget.each(asked, async ({ name: given, topicId }) => {
-        if ((given === null) === (topicId === noUuid) || isRepeated({ name: given, topicId }))
+      responses: await call.budget.each(once, async ({ name: given, topicId, isRepeated }) => {
+        if ((given === null) === (topicId === noUuid) || isRepeated)
           return {
             name: given,
             topicId,

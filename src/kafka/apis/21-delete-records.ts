@@ -2,7 +2,7 @@
 
 import { catchUpWith } from "../../broker/late-metadata.ts";
 import { errorCode, errorCodes } from "../errors.ts";
-import { api } from "../api.ts";
+import { api, type Call } from "../api.ts";
 import { array, int16, int32, int64, string } from "../../schema/field.ts";
 
 export const deleteRecords = api({
@@ -25,32 +25,41 @@ export const deleteRecords = api({
       partitions: array({ partitionIndex: int32(), lowWatermark: int64(), errorCode: int16() }),
     }),
   },
-  handle: async ({ topics }, call) => ({
-    topics: await call.budget.each(topics, async ({ name, partitions }) => {
-      const mayDelete = call.may("delete", { type: "topic", name });
-      // If that fails they are told as unknown, after which clients ask again.
-      if (mayDelete)
-        await catchUpWith(
-          call.services.broker,
-          await call.budget.map(partitions, (one) => ({
-            topic: name,
-            partition: one.partitionIndex,
-          })),
-        );
-      return {
+  handle: async ({ topics }, call) => {
+    // Of a partition that is named twice the last offset counts, as in Kafka.
+    const byTopic = new Map<string, Map<number, number>>();
+    for (const { name, partitions } of topics) {
+      const offsets = byTopic.get(name) ?? new Map<number, number>();
+      byTopic.set(name, offsets);
+      await call.budget.map(partitions, (one) => offsets.set(one.partitionIndex, one.offset));
+    }
+    return {
+      topics: await call.budget.each([...byTopic], async ([name, offsets]) => ({
         name,
-        partitions: await call.budget.each(partitions, async ({ partitionIndex, offset }) => {
-          const none = { partitionIndex, lowWatermark: -1 };
-          if (!mayDelete) return { ...none, errorCode: errorCodes.topicAuthorizationFailed };
-          const moved = await call.services.broker.records.deleteRecords(
-            name,
-            partitionIndex,
-            offset,
-          );
-          if (!moved.ok) return { ...none, errorCode: errorCode(moved) };
-          return { partitionIndex, lowWatermark: moved.logStartOffset, errorCode: 0 };
-        }),
-      };
-    }),
-  }),
+        partitions: await deleteIn(name, [...offsets], call),
+      })),
+    };
+  },
 });
+
+async function deleteIn(
+  topic: string,
+  offsets: readonly [partition: number, offset: number][],
+  call: Call,
+) {
+  const { broker } = call.services;
+  const mayDelete = call.may("delete", { type: "topic", name: topic });
+  // If that fails they are told as unknown, after which clients ask again.
+  if (mayDelete)
+    await catchUpWith(
+      broker,
+      await call.budget.map(offsets, ([partition]) => ({ topic, partition })),
+    );
+  return await call.budget.each(offsets, async ([partitionIndex, offset]) => {
+    const none = { partitionIndex, lowWatermark: -1 };
+    if (!mayDelete) return { ...none, errorCode: errorCodes.topicAuthorizationFailed };
+    const moved = await broker.records.deleteRecords(topic, partitionIndex, offset);
+    if (!moved.ok) return { ...none, errorCode: errorCode(moved) };
+    return { partitionIndex, lowWatermark: moved.logStartOffset, errorCode: 0 };
+  });
+}

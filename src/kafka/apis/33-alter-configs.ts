@@ -2,10 +2,9 @@
 
 import type { TopicDescription } from "../../broker/broker.ts";
 import { staysUnlessNamed } from "../../broker/internal-shapes.ts";
-import { refuse } from "../../errors.ts";
-import { alterTopicConfigs, changesOf, operation } from "../configs.ts";
+import { alterEach, alterTopicConfigs, changesOf, operation } from "../configs.ts";
 import { api } from "../api.ts";
-import { findRepeated, shortList } from "../request-lists.ts";
+import { shortList } from "../request-lists.ts";
 import { array, bool, int16, int32, int8, string } from "../../schema/field.ts";
 
 export const alterConfigs = api({
@@ -32,17 +31,9 @@ export const alterConfigs = api({
     }),
   },
   handle: async ({ resources, validateOnly }, call) => {
-    const isRepeated = await findRepeated(
-      resources,
-      (one) => `${one.resourceType} ${one.resourceName}`,
-      call.budget,
-    );
-    const answer = async (resource: (typeof resources)[number]) => {
-      const { resourceType, resourceName, configs } = resource;
+    const alter = (resource: (typeof resources)[number]) => {
+      const { resourceName, configs } = resource;
       const replacing = (before: TopicDescription) => {
-        // The second entry would reset what the first has set.
-        if (isRepeated(resource))
-          return refuse("invalid_request", `Topic ${resourceName} is changed twice`);
         const resets = before.configs
           .filter(({ name, source }) => source === "topic" && !staysUnlessNamed(resourceName, name))
           .filter(({ name }) => !configs.some((one) => one.name === name))
@@ -50,9 +41,8 @@ export const alterConfigs = api({
         const sets = configs.map((one) => ({ ...one, configOperation: operation.set }));
         return changesOf([...resets, ...sets], before);
       };
-      const outcome = await alterTopicConfigs(resource, replacing, { validateOnly, call });
-      return { resourceType, resourceName, ...outcome };
+      return alterTopicConfigs(resource, replacing, { validateOnly, call });
     };
-    return { responses: await call.budget.each(resources, answer, (one) => one.configs.length) };
+    return { responses: await alterEach(resources, alter, call) };
   },
 });

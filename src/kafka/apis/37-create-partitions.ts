@@ -2,7 +2,7 @@
 
 import { errorCodes, errorFields } from "../errors.ts";
 import { api } from "../api.ts";
-import { longList, shortList } from "../request-lists.ts";
+import { distinctTopics, longList, shortList } from "../request-lists.ts";
 import { array, bool, int16, int32, list, string } from "../../schema/field.ts";
 import { refuseMutation } from "../throttling.ts";
 
@@ -31,8 +31,12 @@ export const createPartitions = api({
   },
   handle: async ({ topics, validateOnly }, call) => ({
     results: await call.budget.each(
-      topics,
-      async ({ name, count, assignments }) => {
+      await distinctTopics(topics, call.budget),
+      async ({ name, count, assignments, isRepeated }) => {
+        if (isRepeated) {
+          const errorMessage = `Topic ${name} is asked for twice`;
+          return { name, errorCode: errorCodes.invalidRequest, errorMessage };
+        }
         if (!call.may("alter", { type: "topic", name }))
           return { name, errorCode: errorCodes.topicAuthorizationFailed };
         const { broker } = call.services;

@@ -1,6 +1,7 @@
 // Changes single configs of a topic or a group.
 
 import {
+  alterEach,
   alterTopicConfigs,
   changesOf,
   onlyDeletes,
@@ -42,31 +43,21 @@ export const incrementalAlterConfigs = api({
       resourceName: string(),
     }),
   },
-  handle: async ({ resources, validateOnly }, call) => ({
-    responses: await call.budget.each(
-      resources,
-      async ({ resourceType, resourceName, configs }) => {
-        const resource = { resourceType, resourceName };
-        const unknown = configs.find(({ configOperation }) => !operations.has(configOperation));
-        if (unknown !== undefined) {
-          const errorMessage = `Unknown operation ${unknown.configOperation}`;
-          return { ...resource, errorCode: errorCodes.invalidRequest, errorMessage };
-        }
-        if (resourceType === types.group) {
-          const outcome = await alterGroupConfigs(resourceName, configs, { validateOnly, call });
-          return { ...resource, ...outcome };
-        }
-        // kafka-reassign-partitions --verify ends by clearing the throttles of every node.
-        const isClearing = resourceType === types.broker && onlyDeletes(configs);
-        if (isClearing && call.may("alter_configs", theCluster))
-          return { ...resource, errorCode: 0 };
-        const outcome = await alterTopicConfigs(resource, (topic) => changesOf(configs, topic), {
-          validateOnly,
-          call,
-        });
-        return { ...resource, ...outcome };
-      },
-      ({ configs }) => configs.length,
-    ),
-  }),
+  handle: async ({ resources, validateOnly }, call) => {
+    const how = { validateOnly, call };
+    const alter = async (resource: (typeof resources)[number]) => {
+      const { resourceType, resourceName, configs } = resource;
+      const unknown = configs.find(({ configOperation }) => !operations.has(configOperation));
+      if (unknown !== undefined) {
+        const errorMessage = `Unknown operation ${unknown.configOperation}`;
+        return { errorCode: errorCodes.invalidRequest, errorMessage };
+      }
+      if (resourceType === types.group) return await alterGroupConfigs(resourceName, configs, how);
+      // kafka-reassign-partitions --verify ends by clearing the throttles of every node.
+      const isClearing = resourceType === types.broker && onlyDeletes(configs);
+      if (isClearing && call.may("alter_configs", theCluster)) return { errorCode: 0 };
+      return await alterTopicConfigs(resource, (topic) => changesOf(configs, topic), how);
+    };
+    return { responses: await alterEach(resources, alter, call) };
+  },
 });
