@@ -184,7 +184,8 @@ async function refuseRecords(
   const forbidden = await forbiddenToCreate(call, names);
   if (forbidden !== null) return forbidden;
   const missing = names.filter((name) => services.broker.topics.named(name) === null);
-  const views = await topicsFor(services.broker, { records, createTopics });
+  // Not one that is deleted meanwhile: nobody has asked for the right to create it.
+  const views = await topicsFor(services.broker, records, missing);
   // Also after a refusal: the topics that were made before it stay.
   for (const topic of missing)
     call.charge("controller_mutation_rate", partitionCountOf({ services, topic }));

@@ -212,6 +212,26 @@ test.each([
   expect(await read("a")).toBe("unknown_topic_or_partition");
 });
 
+test.each([
+  ["before", ["a", "b"]],
+  ["behind", ["b", "a"]],
+])(
+  "a topic that is deleted while one %s it is made does not come back without the right",
+  async (_, names) => {
+    const { topics } = door.broker;
+    await topics.create({ name: "b" });
+    forbidden = "create topic b";
+    const forWrite = topics.forWrite.bind(topics);
+    spyOn(topics, "forWrite").mockImplementation(async (name, mayCreate) => {
+      if (name === "a" && topics.named("a") === null) await topics.delete("b");
+      return await forWrite(name, mayCreate);
+    });
+    const answer = await commit({ records: names.map((topic) => ({ topic, value: "x" })) });
+    expect(told(answer)).toBe("404 unknown_topic_or_partition none");
+    expect(topics.named("b")).toBeNull();
+  },
+);
+
 test("lines take more than a JSON request and more than a batch, and are replayed", async () => {
   const records = Array.from({ length: 12_000 }, (_, n) => ({
     topic: "a",

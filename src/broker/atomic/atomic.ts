@@ -33,8 +33,6 @@ export interface AtomicCommit {
   /** At most one a partition. */
   readonly conditions?: readonly Condition[] | undefined;
   readonly fence?: Fence | undefined;
-  /** false: a missing topic is refused. */
-  readonly createTopics?: boolean | undefined;
   /** Not together with a fence. */
   readonly idempotency?: Omit<Idempotency, "partitionCount" | "knownCount"> | undefined;
   /** No step is tried again after so long. */
@@ -59,7 +57,7 @@ export interface Committed {
 }
 
 export interface AtomicVerbs {
-  /** Settles when every partition has its part; creates topics as a write does. Refuses expected_offset_mismatch,
+  /** Settles when every partition has its part; its topics must be there. Refuses expected_offset_mismatch,
    *  producer_fenced, idempotency_key_reused, and as appends and commits of offsets do. sideEffects "none": nothing of this
    *  call will ever count; "unknown": all of it may. Cost: four flushes in a row; one for a single batch without offsets,
    *  fence or key. */

@@ -36,7 +36,7 @@ export interface Plan extends AtomicCommit {
 }
 
 export async function planOf(needs: AtomicNeeds, request: AtomicCommit): Promise<Plan | Refusal> {
-  const views = refuseRequest(request) ?? (await topicsFor(needs.broker, request));
+  const views = refuseRequest(request) ?? (await topicsFor(needs.broker, request.records));
   if ("ok" in views) return views;
   const placement = placementOf(needs, views, request.records);
   const placed = partsOf(request.records, placement);
@@ -72,10 +72,11 @@ function refuseRequest({ conditions = [], fence, idempotency }: AtomicCommit): R
   return refuse("invalid_request", "conditions names a partition twice");
 }
 
-/** The records' topics by name, in order of first appearance; they are created as by any write. */
+/** The records' topics by name, in order of first appearance; those in `creatable` are created as by any write. */
 export async function topicsFor(
   { topics, cluster }: AtomicNeeds["broker"],
-  { records, createTopics }: Pick<AtomicCommit, "records" | "createTopics">,
+  records: readonly AtomicRecord[],
+  creatable: readonly string[] = [],
 ): Promise<ReadonlyMap<string, TopicView> | Refusal> {
   const highest = new Map<string, number>();
   for (const { topic, partition } of records)
@@ -89,7 +90,8 @@ export async function topicsFor(
     // The partition may have been added through another node a moment ago.
     const isBeyond = partition >= (topics.named(name)?.partitions ?? Infinity);
     const caughtUp = isBeyond ? await cluster.catchUp() : null;
-    const view = caughtUp?.ok === false ? caughtUp : await topics.forWrite(name, createTopics);
+    const view =
+      caughtUp?.ok === false ? caughtUp : await topics.forWrite(name, creatable.includes(name));
     if ("ok" in view) return { ...view, sideEffects: "none" };
     views.set(name, view);
   }
