@@ -207,7 +207,7 @@ export const topicRoutes: readonly Route[] = [
     resource: "topic",
     readsOffsets: true,
     query: offsetsFields,
-    answers: { 200: { description: "One an partition", shape: "OffsetList" } },
+    answers: { 200: { description: "One a partition", shape: "OffsetList" } },
     handle: listOffsets,
   }),
   route({
