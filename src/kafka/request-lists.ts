@@ -24,19 +24,18 @@ export async function distinct<T>(
   return [...firsts.values()];
 }
 
-/** Each topic once; `isRepeated`: it was named again. */
-export async function distinctTopics<
-  T extends { readonly name: string | null; readonly topicId?: string },
->(
-  topics: readonly T[],
+/** One item of each key, for changes. `isRepeated`: there were others, and Kafka refuses it. */
+export async function markRepeated<T extends object>(
+  items: readonly T[],
+  keyOf: (item: T) => unknown,
   budget: Budget,
 ): Promise<readonly (T & { readonly isRepeated: boolean })[]> {
-  const byTopic = new Map<unknown, T & { readonly isRepeated: boolean }>();
-  await budget.map(topics, (topic) => {
-    const key = topic.name ?? topic.topicId;
-    byTopic.set(key, { ...topic, isRepeated: byTopic.has(key) });
+  const marked = new Map<unknown, T & { readonly isRepeated: boolean }>();
+  await budget.map(items, (item) => {
+    const key = keyOf(item);
+    marked.set(key, { ...item, isRepeated: marked.has(key) });
   });
-  return [...byTopic.values()];
+  return [...marked.values()];
 }
 
 /** Requests name a topic in one of three ways. */

@@ -223,6 +223,18 @@ test("a group that is altered twice, or in one config twice, is refused", async 
   );
 }, 30_000);
 
+test("the quotas of an entity that is named twice are refused once", async () => {
+  await using broker = await startBroker();
+  await using client = await WireClient.connect(broker.kafka);
+  const entity = ["user", "client-id"].map((entityType) => ({ entityType, entityName: "a" }));
+  const ops = [{ key: "producer_byte_rate", value: 1e6, remove: false }];
+  const entries = [entity, entity.toReversed(), [entity[0]]].map((one) => ({ entity: one, ops }));
+  const body = { entries, validateOnly: true };
+  expect(await client.ask({ name: "AlterClientQuotas", version: 1, body })).toMatchObject({
+    entries: [{ errorCode: 42 }, { errorCode: 0 }],
+  });
+}, 30_000);
+
 test("of a repeated partition DeleteRecords heeds the last offset, and a repeated group is deleted once", async () => {
   await using broker = await startBroker();
   await broker.createTopic("orders");

@@ -216,7 +216,7 @@ test("Kafka's APIs set and find quotas", async () => {
   const ops = [{ key: rate, value: 1.5 }];
   const entries = [
     { entity, ops },
-    { entity, ops: [{ key: rate, value: Number.NaN }] },
+    { entity: [entity[0]], ops: [{ key: rate, value: Number.NaN }] },
     { entity: [{ entityType: "ip" }], ops },
   ];
   expect(

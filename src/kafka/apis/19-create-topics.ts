@@ -5,7 +5,7 @@ import type { NewTopic } from "../../broker/broker.ts";
 import { describedConfig } from "../configs.ts";
 import { controllerErrorCode, errorCodes } from "../errors.ts";
 import { api, type Call } from "../api.ts";
-import { distinctTopics, longList, shortList } from "../request-lists.ts";
+import { longList, markRepeated, shortList } from "../request-lists.ts";
 import { array, bool, int16, int32, int8, list, string, uuid, noUuid } from "../../schema/field.ts";
 import { refuseMutation } from "../throttling.ts";
 
@@ -55,7 +55,7 @@ export const createTopics = api({
     }),
   },
   handle: async ({ topics, validateOnly }, call) => {
-    const wishes = await distinctTopics(topics, call.budget);
+    const wishes = await markRepeated(topics, ({ name }) => name, call.budget);
     const answer = async (wish: (typeof wishes)[number]) => {
       const { name, isRepeated } = wish;
       const none = { name, topicId: noUuid, configs: [] };

@@ -3,7 +3,7 @@
 import { catchUpWith } from "../../broker/late-metadata.ts";
 import { errorCodes, errorFields } from "../errors.ts";
 import { api } from "../api.ts";
-import { distinctTopics } from "../request-lists.ts";
+import { markRepeated } from "../request-lists.ts";
 import { array, int16, int32, list, string, uuid, noUuid } from "../../schema/field.ts";
 import { refuseMutation } from "../throttling.ts";
 
@@ -32,7 +32,7 @@ export const deleteTopics = api({
       topicNames.length === 0
         ? topics
         : await call.budget.map(topicNames, (name) => ({ name, topicId: noUuid }));
-    const once = await distinctTopics(asked, call.budget);
+    const once = await markRepeated(asked, (one) => one.name ?? one.topicId, call.budget);
     return {
       responses: await call.budget.each(once, async ({ name: given, topicId, isRepeated }) => {
         if ((given === null) === (topicId === noUuid) || isRepeated)

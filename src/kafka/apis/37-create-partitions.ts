@@ -2,7 +2,7 @@
 
 import { errorCodes, errorFields } from "../errors.ts";
 import { api } from "../api.ts";
-import { distinctTopics, longList, shortList } from "../request-lists.ts";
+import { longList, markRepeated, shortList } from "../request-lists.ts";
 import { array, bool, int16, int32, list, string } from "../../schema/field.ts";
 import { refuseMutation } from "../throttling.ts";
 
@@ -31,7 +31,7 @@ export const createPartitions = api({
   },
   handle: async ({ topics, validateOnly }, call) => ({
     results: await call.budget.each(
-      await distinctTopics(topics, call.budget),
+      await markRepeated(topics, ({ name }) => name, call.budget),
       async ({ name, count, assignments, isRepeated }) => {
         if (isRepeated) {
           const errorMessage = `Topic ${name} is asked for twice`;

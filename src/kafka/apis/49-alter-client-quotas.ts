@@ -7,7 +7,7 @@ import { alterQuota, refuseQuotaChange } from "../../security/quota-table.ts";
 import { api, type Call } from "../api.ts";
 import { errorCodes, errorFields } from "../errors.ts";
 import { entityField, entityParts, refuseEntityTypes } from "../quota-entities.ts";
-import { shortList } from "../request-lists.ts";
+import { markRepeated, shortList } from "../request-lists.ts";
 import { array, bool, float64, int16, int32, string, type Read } from "../../schema/field.ts";
 
 const entry = {
@@ -32,7 +32,7 @@ export const alterClientQuotas = api({
   },
   handle: async ({ entries, validateOnly }, call) => {
     const mayAlter = call.may("alter_configs", theCluster);
-    const answer = async (one: Read<typeof entry>) => ({
+    const answer = async (one: Entry) => ({
       entity: one.entity,
       ...(mayAlter
         ? errorFields(await alter(one, { validateOnly }, call))
@@ -40,7 +40,7 @@ export const alterClientQuotas = api({
     });
     return {
       entries: await call.budget.each(
-        entries,
+        await markRepeated(entries, entityKey, call.budget),
         answer,
         ({ entity, ops }) => entity.length + ops.length,
       ),
@@ -48,11 +48,20 @@ export const alterClientQuotas = api({
   },
 });
 
+type Entry = Read<typeof entry> & { readonly isRepeated: boolean };
+
+const entityKey = ({ entity }: Read<typeof entry>): string =>
+  entity
+    .map((one) => JSON.stringify([one.entityType, one.entityName]))
+    .sort()
+    .join();
+
 async function alter(
-  { entity, ops }: Read<typeof entry>,
+  { entity, ops, isRepeated }: Entry,
   { validateOnly }: { readonly validateOnly: boolean },
   call: Call,
 ) {
+  if (isRepeated) return refuse("invalid_request", "The entity is changed twice");
   const refusal = refuseEntityTypes(entity);
   if (refusal !== null) return refusal;
   const rates = objectFrom(ops.map(({ key, value, remove }) => [key, remove ? null : value]));
