@@ -28,6 +28,7 @@ import type { Crowd } from "../../src/sockets/crowd.ts";
 import type { UnderWay } from "../../src/sockets/under-way.ts";
 import type { Views } from "../../src/views/views.ts";
 import type { Jobs } from "../../src/jobs/job.ts";
+import type { Address } from "../../src/address.ts";
 import type { Push } from "../../src/push/push.ts";
 import type { Diagnostics } from "../../src/monitoring/diagnostics.ts";
 import type { Monitor } from "../../src/monitoring/monitor.ts";
@@ -58,6 +59,8 @@ export interface DoorOptions {
   readonly tls?: DoorTls | undefined;
   /** "host:port" of its peer port; left out: it has none. */
   readonly peer?: string | undefined;
+  /** Where Kafka's clients are sent; the host may stand for every interface. Left out or null: it has no such port. */
+  readonly kafka?: () => Pick<Address, "host" | "port"> | null;
   /** Loaded at the first call. Left out: the door stands without a node. */
   readonly mirrors?: () => Promise<Mirrors>;
   readonly backups?: AnswerBackup;

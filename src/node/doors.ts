@@ -25,7 +25,8 @@ type HttpPorts = Served & { readonly registry: string; readonly jobs: () => Prom
 
 interface DoorNeeds {
   readonly told: DoorTls | undefined;
-  readonly onKafkaClient: (from: string) => void;
+  /** null also until it is open. */
+  readonly kafka: () => KafkaPort | null;
   readonly jobs: NodeJobs;
 }
 
@@ -34,11 +35,10 @@ export async function openDoors(parts: DoorParts, broker: LocalBroker) {
   const hasTls = (parts.options.tls ?? parts.options.peer?.tls ?? null) !== null;
   const tls = hasTls ? (await import("./door-tls.ts")).doorTls(parts, broker) : undefined;
   let kafka: KafkaPort | null = null;
-  const onKafkaClient = wrongPortWarning(parts, () => kafka);
   const jobs = new NodeJobs(parts, broker);
   let open: Served | undefined;
   try {
-    const needs = { told: tls, onKafkaClient, jobs };
+    const needs = { told: tls, kafka: () => kafka, jobs };
     const { door, served: http } = await openDoor(parts, broker, needs);
     open = http;
     const ports = await withRegistryPort(parts, { broker, door, http });
@@ -61,7 +61,7 @@ export function reachedAt({ url, port, registry, jobs }: HttpPorts, kafka: Kafka
 async function openDoor(
   parts: DoorParts,
   broker: LocalBroker,
-  { told, onKafkaClient, jobs }: DoorNeeds,
+  { told, kafka, jobs }: DoorNeeds,
 ): Promise<{ readonly door: Door; readonly served: Served }> {
   const [{ createDoor }, { serve }] = await Promise.all([
     import("../../edge/server/door.ts"),
@@ -104,6 +104,7 @@ async function openDoor(
       secrets,
       tls: told,
       peer: peer && addressText(peer),
+      kafka: () => options.kafka?.gateway ?? options.kafka?.advertise ?? kafka(),
       log: log === silentLog ? null : answerLog(log, world),
       logsAll: log.level === "debug",
     },
@@ -117,7 +118,7 @@ async function openDoor(
     proxies,
     connectionsMax,
     world,
-    onKafkaClient,
+    onKafkaClient: wrongPortWarning(parts, kafka),
   });
   for (const part of Object.values(lazy)) part.start();
   await monitoring.start(served.url);

@@ -258,6 +258,11 @@ test.each([".", "..", "\uD800"])("no instance is named %j, which no URL can say"
   expect(await codeOf(ask("POST /consumers/dots", { name }))).toBe(42204);
 });
 
+test("a node without peers names its Kafka address", async () => {
+  const { host, port } = (await ask<{ host: string; port: number }>(`GET ${v3}/brokers/1`)).body;
+  expect(`${host}:${port}`).toBe(broker.kafka);
+});
+
 test("validate_only adds no partitions", async () => {
   await broker.createTopic("tried");
   const told = await ask(`PATCH ${v3}/topics/tried`, { partitions_count: 2, validate_only: true });

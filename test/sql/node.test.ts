@@ -217,6 +217,16 @@ test("rivulet sql runs a script of any length, shows tables, and draws a push qu
   expect((await run(["export", "orders", "--to", "flink"])).out).toContain("'topic' = 'orders'");
 }, 120_000);
 
+test.each([
+  ["flink", "'properties.bootstrap.servers'"],
+  ["risingwave", "properties.bootstrap.server"],
+])("a node without peers exports its Kafka address to %s", async (to, setting) => {
+  await using broker = await startBroker();
+  await sqlAt(broker.url).rows(orders);
+  const { out } = await runArgs(["sql", "export", "--to", to, "--url", broker.url]);
+  expect(out).toContain(`${setting} = '${broker.kafka}'`);
+});
+
 test("rivulet sql test needs no node, and a node takes functions from its plugins", async () => {
   using folder = scratchFolder();
   const file = `${folder.path}/a.sql`;

@@ -1,10 +1,12 @@
 // Answers GET /v1/sql/export.
 
+import { addressText } from "../../../src/address.ts";
 import { sourceNamed } from "../../../src/sql/catalogue.ts";
 import type { ExportQuestion } from "../../../src/sql/server/exports.ts";
 import { showsSource } from "../../../src/sql/server/rights.ts";
 import { StoredCatalogue } from "../../../src/sql/server/stored-catalogue.ts";
 import type { HttpAnswer } from "../../http/message.ts";
+import { kafkaAddressOf } from "../kafka-address.ts";
 import { registryPath } from "../registry/path.ts";
 import { originOf } from "../request-context.ts";
 import { respond } from "../response-headers.ts";
@@ -29,7 +31,8 @@ export async function answerExport(call: RouteContext): Promise<HttpAnswer> {
         : [shown.get(name) ?? sourceNamed(shown, name.toUpperCase())];
     const kafka = broker.cluster
       .nodes()
-      .flatMap((node) => node.kafka ?? [])
+      .flatMap((node) => kafkaAddressOf(call, node) ?? [])
+      .map(addressText)
       .join();
     const registry = originOf(call.context) + registryPath;
     const question: ExportQuestion = { sources, to, kafka, registry };

@@ -1,8 +1,8 @@
 // v3: the cluster and its brokers. As with Kafka's metadata, whoever is logged in may see them.
 
-import { parseAddress } from "../../../../../src/address.ts";
 import type { ClusterNode } from "../../../../../src/broker/broker.ts";
 import { granted } from "../../../../../src/errors.ts";
+import { kafkaAddressOf } from "../../../kafka-address.ts";
 import type { RouteContext } from "../../../route-context.ts";
 import type { Operation, RestCall } from "../../kafka-rest/operation.ts";
 import { clusterPath, found, list, Resources } from "./resources.ts";
@@ -41,13 +41,12 @@ async function clusterJson(http: RouteContext) {
 }
 
 function listBrokers({ http }: RestCall) {
-  const made = new Resources(http);
   const up = http.services.broker.cluster.nodes().filter(({ state }) => state === "up");
-  return list(http, "KafkaBroker", { data: up.map((node) => brokerJson(made, node)) });
+  return list(http, "KafkaBroker", { data: up.map((node) => brokerJson(http, node)) });
 }
 
 function getBroker(call: RestCall) {
-  return call.http.json(200, brokerJson(new Resources(call.http), brokerOf(call)));
+  return call.http.json(200, brokerJson(call.http, brokerOf(call)));
 }
 
 /** That of the path. */
@@ -57,8 +56,10 @@ export function brokerOf({ http, params }: RestCall): Node {
   return found(node, `Broker ${params["broker"]}`);
 }
 
-function brokerJson(made: Resources, { nodeId, kafka, region }: Node) {
-  const address = kafka === null ? null : parseAddress(kafka);
+function brokerJson(http: RouteContext, node: Node) {
+  const { nodeId, region } = node;
+  const made = new Resources(http);
+  const address = kafkaAddressOf(http, node);
   return {
     ...made.head("KafkaBroker", "brokers", nodeId),
     broker_id: nodeId,
