@@ -144,7 +144,7 @@ export class NodeRegistry {
   drain(nodeId: number): NodeOutcome {
     const before = this.#members.get(nodeId);
     if (before === undefined)
-      return this.#removed.has(nodeId) ? nothing : unknownNode(nodeId, "drain");
+      return this.#removed.has(nodeId) ? nothing : unknownNode(nodeId, "drain or remove");
     if (before.draining) return nothing;
     if (this.#staying(nodeId) === 0) return this.#last(nodeId);
     return this.#put({ ...before, draining: true }, before);
