@@ -14,7 +14,7 @@ import type { Column, SqlType } from "./types.ts";
 
 export interface ExportOptions {
   readonly to: "flink" | "risingwave";
-  /** HOST:PORT of the Kafka door. */
+  /** HOST:PORT of the Kafka door; "" where there is none. */
   readonly kafka: string;
   /** The URL of the schema registry. */
   readonly registry: string;
@@ -49,17 +49,21 @@ function asWritten(type: SqlType, format: RecordFormat): SqlType {
   return type.kind === "DATE" || type.kind === "TIME" ? { kind: "INTEGER" } : type;
 }
 
-function notes({ topic, values }: Stored): string[] {
+function notes({ topic, values, headers }: Stored, { kafka }: ExportOptions): string[] {
   const isTime = ({ type }: Column) => asWritten(type, topic.valueFormat) !== type;
   const isText = ["JSON", "DELIMITED"].includes(topic.valueFormat.name);
+  const names = headers.map(({ name }) => name).join(", ");
   return [
-    ...(topic.valueFormat.name === "JSON"
-      ? ["-- Write each column as the records spell it, should their case differ."]
-      : []),
-    ...(isText && values.some(isTime)
-      ? ["-- Timestamps and times are milliseconds, dates are days since 1970."]
-      : []),
-  ];
+    kafka === "" && "No node has a Kafka port: start one with --kafka, and fill in its address.",
+    topic.valueFormat.name === "JSON" &&
+      "Write each column as the records spell it, should their case differ.",
+    isText &&
+      values.some(isTime) &&
+      "Timestamps and times are milliseconds, dates are days since 1970.",
+    topic.timestamp !== undefined &&
+      `The row time here is the record's timestamp. Rivulet takes it from ${topic.timestamp.column}.`,
+    headers.length > 0 && `Columns that come from headers are left out: ${names}.`,
+  ].flatMap((note) => (note === false ? [] : `-- ${note.replace(/[\r\n]/g, " ")}`));
 }
 
 function forFlink(source: Stored, options: ExportOptions): string {
@@ -106,7 +110,7 @@ function forFlink(source: Stored, options: ExportOptions): string {
       : []),
   ];
   return [
-    ...notes(source),
+    ...notes(source, options),
     ...(isOpaque
       ? [
           "-- Flink cannot read this key: it is taken as bytes. AS_VALUE(key) copies a key into the value.",
@@ -193,7 +197,7 @@ function forRisingWave(source: Stored, options: ExportOptions): string {
     "scan.startup.mode = 'earliest'",
   ];
   return [
-    ...notes(source),
+    ...notes(source, options),
     ...(source.keys.length > 0
       ? ["-- RisingWave takes the key as bytes. AS_VALUE(key) copies a key into the value."]
       : []),

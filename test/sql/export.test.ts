@@ -9,6 +9,8 @@ await sandbox.run(`
   CREATE TABLE hourly WITH (VALUE_FORMAT='AVRO') AS
     SELECT id, COUNT(*) AS n FROM orders WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY id;
   CREATE STREAM packed WITH (VALUE_FORMAT='PROTOBUF') AS SELECT id, at FROM orders;
+  CREATE STREAM marked (ts BIGINT, trace BYTES HEADER('trace'))
+    WITH (KAFKA_TOPIC='marked', VALUE_FORMAT='JSON', PARTITIONS=1, TIMESTAMP='ts');
   CREATE VIEW counts AS SELECT id, COUNT(*) AS n FROM orders GROUP BY id;`);
 
 const exported = (name: string, to: ExportOptions["to"]) =>
@@ -96,4 +98,12 @@ test("RisingWave takes the columns of Avro and Protobuf from the registry", () =
 test("what the other cannot read is refused with the way out", () => {
   expect(() => exported("PACKED", "flink")).toThrow("VALUE_FORMAT='AVRO'");
   expect(() => exported("COUNTS", "flink")).toThrow("CREATE TABLE");
+});
+
+test.each(["flink", "risingwave"] as const)("what the statement for %s lacks is said", (to) => {
+  const source = sandbox.catalogue.sources.get("MARKED")!;
+  const text = exportSource(source, { to, kafka: "", registry: "" });
+  expect(text).toContain("-- No node has a Kafka port");
+  expect(text).toContain("Rivulet takes it from TS.");
+  expect(text).toContain("-- Columns that come from headers are left out: TRACE.");
 });
