@@ -72,6 +72,14 @@ export class Addresses {
       return address === null ? [] : [{ nodeId, ...hostPort(address), rack }];
     });
   }
+
+  /** Which of all() clients are to send administration to. Any node passes it on, but one with a bad disk never sees the outcome. */
+  controllerAmong(brokers: readonly BrokerAddress[]): number {
+    if (this.isGateway) return this.nodeId;
+    const { cluster } = this.#broker;
+    const reached = brokers.map(({ nodeId }) => nodeId).filter((one) => cluster.reaches(one));
+    return cluster.likelyLeader([this.nodeId, ...reached]);
+  }
 }
 
 const hostPort = ({ host, port }: HostPort): HostPort => ({ host, port });

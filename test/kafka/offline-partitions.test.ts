@@ -1,6 +1,6 @@
 // Partitions without a majority must not hold up a client's other partitions. In virtual time.
 
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { askEveryCoordinator } from "../../src/broker/coordinators.ts";
 import type { LocalBroker } from "../../src/broker/local-broker.ts";
 import { Addresses, type Ways } from "../../src/kafka/addresses.ts";
@@ -387,4 +387,25 @@ test("DescribeLogDirs waits for no partition that lies elsewhere", async () => {
   const told = await cluster.until(ask(services, { name: "DescribeLogDirs", version: 1, request }));
   expect(told).toMatchObject({ results: [{ topics: [{ partitions: [{ partitionIndex: 1 }] }] }] });
   expect(world.monotonic() - began).toBeLessThan(1_000);
+}, 30_000);
+
+test("a node whose disk has failed names another one as the controller", async () => {
+  const { cluster, world, services } = await atFirstNode({ advertise: gateway });
+  // Node 2 does not speak Kafka.
+  const nodes = services.broker.cluster.nodes();
+  spyOn(services.broker.cluster, "nodes").mockReturnValue(
+    nodes.map((one) => ({ ...one, kafka: one.nodeId === 2 ? null : "kafka.example:9092" })),
+  );
+  const told = () =>
+    cluster.until(
+      Promise.all([
+        ask(services, { name: "Metadata", version: 12, request: { topics: [] } }),
+        ask(services, { name: "DescribeCluster", version: 1, request: { endpointType: 1 } }),
+      ]),
+    );
+  expect(await told()).toMatchObject([{ controllerId: 1 }, { controllerId: 1 }]);
+  cluster.node(1).store.disk.failNext("append", "storage_failed");
+  void cluster.broker(2).topics.create({ name: "u" });
+  await world.run(5_000);
+  expect(await told()).toMatchObject([{ controllerId: 3 }, { controllerId: 3 }]);
 }, 30_000);

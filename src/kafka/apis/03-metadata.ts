@@ -89,14 +89,14 @@ export const metadata = api({
       const all = described.flatMap(({ partitions }) => partitions);
       if (all.some(({ leaderId }) => leaderId >= 0)) for (const one of all) one.errorCode = 0;
     }
+    const brokers = addresses.all(call.reachedAt);
     return {
-      brokers: addresses.all(call.reachedAt),
+      brokers,
       clusterId,
       ...(request.includeClusterAuthorizedOperations && {
         clusterAuthorizedOperations: authorizedOperations(theCluster, call),
       }),
-      // Any node passes administration on to who decides.
-      controllerId: addresses.nodeId,
+      controllerId: addresses.controllerAmong(brokers),
       topics: described,
     };
   },

@@ -45,7 +45,7 @@ export const describeCluster = api({
       ...(includeClusterAuthorizedOperations && {
         clusterAuthorizedOperations: authorizedOperations(theCluster, call),
       }),
-      controllerId: services.addresses.nodeId,
+      controllerId: services.addresses.controllerAmong(brokers),
       brokers: brokers.map(({ nodeId: brokerId, ...address }) => ({
         brokerId,
         ...address,
