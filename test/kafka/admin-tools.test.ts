@@ -240,11 +240,10 @@ test("of a repeated partition DeleteRecords heeds the last offset, and a repeate
   await broker.createTopic("orders");
   await broker.send("orders", [{ value: "a" }, { value: "b" }, { value: "c" }]);
   await using client = await WireClient.connect(broker.kafka);
-  const below = (...offsets: number[]) => ({
+  const topics = [[3], [2, 1]].map((offsets) => ({
     name: "orders",
     partitions: offsets.map((offset) => ({ partitionIndex: 0, offset })),
-  });
-  const topics = [below(3), below(2, 1)];
+  }));
   expect(await client.ask({ name: "DeleteRecords", version: 2, body: { topics } })).toMatchObject({
     topics: [{ partitions: [{ errorCode: 0, lowWatermark: 1 }] }],
   });
