@@ -12,6 +12,7 @@ import { metadataBarrier } from "../cluster/refresh-metadata.ts";
 import type { NodeState } from "../cluster/cluster-state.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import { doubted, refuse, type Done, type Refusal } from "../errors.ts";
+import type { Journal } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { majorityOf } from "../majority.ts";
 import { sleep, type World } from "../world.ts";
@@ -46,6 +47,9 @@ const targetPauseMs = 200;
 /** Readers are sent to a replica that is no further behind, ms. */
 const freshMs = 1_000;
 
+/** A disk that takes so long for one flush counts as hanging, ms. */
+const hangingMs = 15_000;
+
 /** What of the cluster is asked for. */
 export interface ClusterQuery {
   /** Only this topic's partitions. */
@@ -65,6 +69,7 @@ export interface ClusterQuery {
 export interface ClusterViewParts {
   readonly world: World;
   readonly controller: Controller;
+  readonly journal: Pick<Journal, "health">;
   readonly topics: Topics;
   readonly logs: PartitionLogs;
   readonly assignments: Pick<Assignments, "isInDoubt" | "nameOf" | "nodesToAsk">;
@@ -73,7 +78,7 @@ export interface ClusterViewParts {
   readonly lagMsMax: number;
   /** Whether packets reach a node now, or it is this one. */
   readonly reachable: (nodeId: number) => boolean;
-  readonly host: Pick<ReplicaHost, "clock" | "tripMs" | "bootIdOf" | "isUnfit">;
+  readonly host: Pick<ReplicaHost, "clock" | "tripMs" | "bootIdOf" | "isUnfit" | "peers">;
 }
 
 interface Place {
@@ -172,6 +177,15 @@ export class ClusterView {
 
   isInMinority(): boolean {
     return !this.#reachesMost(this.#controllerVoters);
+  }
+
+  isHeldByDisk(): boolean {
+    const { journal, host } = this.#parts;
+    const { state, oldestFlushMs } = journal.health();
+    if (state !== "failed" && state !== "full" && oldestFlushMs < hangingMs) return false;
+    const voters = this.#controllerVoters;
+    const fit = host.peers().filter((peer) => peer.hearsUs && peer.healthy);
+    return fit.filter(({ nodeId }) => voters.includes(nodeId)).length >= majorityOf(voters.length);
   }
 
   needs(nodeIds: readonly number[]): boolean {

@@ -24,7 +24,6 @@ import {
 } from "../consensus/replica-faults.ts";
 import type { AwaitedLearner, ReplicaHost } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
-import { majorityOf } from "../majority.ts";
 import type { LargeBatches } from "../partition/large-batches.ts";
 import type { TransactionMetrics } from "../transactions/metrics.ts";
 import type { World } from "../world.ts";
@@ -172,14 +171,6 @@ export class LocalBroker implements Broker {
   /** By so much of the time nothing may expire yet, ms. */
   get unconfirmedMs(): number {
     return this.#parts.host.clock.unconfirmedMs;
-  }
-
-  /** The fit nodes that hear this one can change the metadata without it. */
-  get hearsOtherMajority(): boolean {
-    const { host, controller } = this.#parts;
-    const { voters } = controller.replica.members;
-    const fit = host.peers().flatMap((peer) => (peer.hearsUs && peer.healthy ? peer.nodeId : []));
-    return voters.filter(({ nodeId }) => fit.includes(nodeId)).length >= majorityOf(voters.length);
   }
 
   /** The mark of a lost vote that does no harm is none. Cost: every replica, once there was some. */

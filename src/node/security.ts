@@ -8,11 +8,11 @@ import type { LocalBroker } from "../broker/local-broker.ts";
 import { metadataIn } from "../cluster/older-metadata.ts";
 import { Fault } from "../errors.ts";
 import { isThere } from "../file-presence.ts";
-import type { Journal, JournalHealth } from "../journal/journal.ts";
+import type { Journal } from "../journal/journal.ts";
 import { newNodeKey, type NodeKey } from "../node-key.ts";
 import { AuditQueue } from "../security/audit-queue.ts";
 import { facts, isWeaker, type AuthMode, type AuthOptions } from "../security/auth-mode.ts";
-import { Freshness, warnAfterMs } from "../security/freshness.ts";
+import { Freshness } from "../security/freshness.ts";
 import { theNode } from "../security/principals.ts";
 import { Security } from "../security/security.ts";
 import { clusterStore } from "../security/store.ts";
@@ -64,7 +64,7 @@ export async function openSecurity(
       staleMsMax: auth.staleMsMax,
       isFresh: controller.hasCaughtUp,
       catchUp: () => broker.cluster.catchUp(),
-      isHeldByDisk: () => takesNoWrites(journal.health()) && broker.hearsOtherMajority,
+      isHeldByDisk: () => broker.cluster.isHeldByDisk(),
       onWarning: (detail) =>
         detail === null
           ? log.write("info", "Keys and ACLs are up to date again")
@@ -76,9 +76,6 @@ export async function openSecurity(
   if (controller.alone) await committed;
   return security;
 }
-
-const takesNoWrites = ({ state, oldestFlushMs }: JournalHealth): boolean =>
-  state === "failed" || state === "full" || oldestFlushMs >= warnAfterMs;
 
 /** local.key shows that callers were checked once. The secret came with the mode, and stays when a person turns that off. */
 function mayHaveLostMode(security: Security, journal: Journal, dir: string): boolean {

@@ -6,7 +6,7 @@ import type { Timer, World } from "../world.ts";
 
 const askMsMax = 5_000;
 /** Longer than an election. */
-export const warnAfterMs = 15_000;
+const warnAfterMs = 15_000;
 
 export interface FreshnessParts {
   readonly world: World;

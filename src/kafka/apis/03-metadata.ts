@@ -56,6 +56,9 @@ export const metadata = api({
     const { topics, allowAutoTopicCreation, includeTopicAuthorizedOperations } = request;
     const { broker, addresses } = call.services;
     const isAll = topics === null || (call.version === 0 && topics.length === 0);
+    // By an old count of partitions a producer would misplace keys. Who asks for no topic learns where the others are.
+    if ((isAll || topics.length > 0 || addresses.isGateway) && broker.cluster.isHeldByDisk())
+      throw new ConnectionEnd("This node's disk takes no changes, so it may not know the topics");
     const asked = isAll
       ? (await visibleTopics(call)).map((name) => ({ name, topicId: noUuid }))
       : await distinct(
