@@ -72,7 +72,7 @@ interface PartitionSnapshot {
     /** Producer id, first offset, marker's offset of each. */
     readonly aborted: Uint8Array;
     readonly completeFrom: number;
-    /** Left out: no batch names its transaction, as before level 4. */
+    /** Left out: no batch names its transaction, as before level 4, and no producer is in doubt. */
     readonly serials?: Uint8Array;
     /** Left out: none. */
     readonly settledDoubts?: readonly SettledDoubt[];

@@ -333,23 +333,27 @@ export class ProducerTable {
     for (const one of open.sort(([, a], [, b]) => a - b)) this.#open.set(...one);
   }
 
-  /** For a snapshot: id, serial, doubted offset and end of grace, or -1, of each producer whose last batch names its transaction. */
+  /** For a snapshot: id, serial, doubted offset and end of grace, or -1, of each producer whose last batch names its transaction
+   *  or is in doubt. */
   serialColumns(): Float64Array {
     const numbers: number[] = [];
     for (const [producerId, { transaction: own, graceEnd = -1 }] of this.#states)
-      if (own?.serial !== undefined)
-        numbers.push(producerId, own.serial, own.doubtedOffset ?? -1, graceEnd);
+      if (own !== undefined && (own.serial ?? own.doubtedOffset) !== undefined)
+        numbers.push(producerId, own.serial ?? -1, own.doubtedOffset ?? -1, graceEnd);
     return Float64Array.from(numbers);
   }
 
   /** Takes serialColumns(), behind restoreTransactions(). */
   restoreSerials(numbers: Float64Array): void {
     for (let at = 0; at < numbers.length; at += 4) {
-      const [producerId, serial, offset, end] = numbers.subarray(at, at + 4);
+      const producerId = numbers[at];
+      const [serial, doubtedOffset, graceEnd] = Array.from(
+        numbers.subarray(at + 1, at + 4),
+        (one) => (one < 0 ? undefined : one),
+      );
       const state = this.#states.get(producerId)!;
-      const doubtedOffset = offset < 0 ? undefined : offset;
       const transaction = { ...state.transaction!, serial, doubtedOffset };
-      this.#states.set(producerId, { ...state, transaction, graceEnd: end < 0 ? undefined : end });
+      this.#states.set(producerId, { ...state, transaction, graceEnd });
     }
   }
 

@@ -155,7 +155,7 @@ function faultsOf(left: Left, truths: readonly Set<Fate>[], { level, versions }:
       "is in doubt without need":
         level === 4 && versions[one.producerId] === 2 && isAborted && fate !== "aborted",
       "is misreported": (fate === "in doubt") !== (report?.isInDoubt === true),
-      "differs behind a snapshot": level === 4 && fateIn(restored, one) !== fate,
+      "differs behind a snapshot": fateIn(restored, one) !== fate,
       "differs on a new replica": fateIn(replica, one) !== fate,
     };
     return Object.entries(faults).flatMap(([fault, is]) => (is ? `offset ${at} ${fault}` : []));
