@@ -254,10 +254,7 @@ export class Partition {
   submit(request: AppendRequest, answer: (outcome: AppendOutcome) => void): void {
     if (request.isOwn !== true) this.origins.count(request.origin);
     if (this.replica.ready) return this.#appender.submit(this.#stamped(request), answer);
-    // An election would wait for room on a full disk; who wants to append hears of it now.
-    const refusal = this.replica.admit(0);
-    if (refusal !== null) this.#appender.turnAway(request, refusal, answer);
-    else void this.#appendWhenReady(request, answer);
+    void this.#appendWhenReady(request, answer);
   }
 
   /** This replica leads, and takes the producer's next batch without a verification. */
@@ -496,29 +493,37 @@ export class Partition {
   }
 
   #command(submit: (answer: (done: Done) => void) => void): Promise<Done> {
-    return new Promise((answer) => void this.#whenReady(() => submit(answer), answer));
+    return new Promise(
+      (answer) =>
+        void this.#whenReady((refusal) => (refusal === null ? submit(answer) : answer(refusal))),
+    );
   }
 
   /** Checks are made in the turn in which they are used: after the wait the replica may have lost its term again. */
-  async #whenReady(submit: () => void, refused: (refusal: Refusal) => void): Promise<void> {
+  async #whenReady(goOn: (refusal: Refusal | null) => void): Promise<void> {
     try {
       if (!this.replica.ready) await this.replica.lead();
     } catch (thrown) {
-      refused(refusalOf(thrown));
-      return;
+      return goOn(refusalOf(thrown));
     }
-    if (this.replica.ready) submit();
-    else refused(termEnded);
+    goOn(this.replica.ready ? null : termEnded);
   }
 
-  /** The batch is held while it waits: the caller may give up before. */
+  /** The batch is held while it waits: the caller may give up before. Uncounted, retries would fill the memory while a disk hangs. */
   async #appendWhenReady(
     request: AppendRequest,
     answer: (outcome: AppendOutcome) => void,
   ): Promise<void> {
+    const bytes = request.isOwn === true ? 0 : request.batch.bytes.length;
+    // An election would wait for room on a full disk; who wants to append hears of it now.
+    const noRoom = this.replica.admit(bytes);
+    if (noRoom !== null) return this.#appender.turnAway(request, noRoom, answer);
     request.batch.retain();
-    const submit = (): void => this.#appender.submit(this.#stamped(request), answer);
-    await this.#whenReady(submit, (refusal) => this.#appender.turnAway(request, refusal, answer));
+    await this.#whenReady((refusal) => {
+      this.replica.leave(bytes);
+      if (refusal === null) this.#appender.submit(this.#stamped(request), answer);
+      else this.#appender.turnAway(request, refusal, answer);
+    });
     request.batch.release();
   }
 
