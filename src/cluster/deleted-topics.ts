@@ -10,6 +10,7 @@
 // that a node which is awaited is removed only by force (planner.ts).
 
 import { refuse, type Refusal } from "../errors.ts";
+import { majorityOf } from "../majority.ts";
 import type { TopicState } from "./topic-state.ts";
 
 /** A topic whose replicas are to be dropped: data dies only when a committed record says so. */
@@ -146,7 +147,7 @@ function quorumOf({ assignments, moves }: TopicState, partition: number): Quorum
   const [assigned, move] = [assignments[partition], moves.get(partition)];
   if (move === undefined || move.settled) {
     const nodes = ascending(assigned.map(({ nodeId }) => nodeId));
-    return { size: Math.floor(nodes.length / 2) + 1, nodes };
+    return { size: majorityOf(nodes.length), nodes };
   }
   const replicas = [...assigned, ...move.removing];
   const nodes = ascending(replicas.map(({ nodeId }) => nodeId));

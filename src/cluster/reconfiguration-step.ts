@@ -86,7 +86,7 @@ export function newVotersNeeded(voters: Replicas, view: ReconfigurationView): nu
   const able = view.progress.filter(
     (one) => includes(staying, one.identity) && one.active && one.matchIndex >= view.floor,
   );
-  return Math.max(0, Math.floor(voters.length / 2) + 1 - able.length);
+  return Math.max(0, majorityOf(voters.length) - able.length);
 }
 
 /** A partition's sole voter changes one learner at a time. More would take a joint configuration, in which it still commits alone,

@@ -18,7 +18,7 @@ import type { Applier } from "./applier.ts";
 import { campaignSpreadMs, campaignRank } from "./liveness/election-throttle.ts";
 import { ElectionBackoff } from "./election-backoff.ts";
 import { nodeOf } from "./identity.ts";
-import { nearMs } from "./liveness/round-trips.ts";
+import { withMargin } from "./liveness/round-trips.ts";
 import type { RaftDriver } from "./raft-driver.ts";
 import type { Configurations } from "./configurations.ts";
 import { isMajority, votersOf } from "./configuration.ts";
@@ -249,12 +249,11 @@ export class ElectionTrigger {
       : near.length + campaignRank(logId, raftId, far));
   }
 
-  /** With a wide margin, so that all nodes find the same ones. */
   #nearest(voters: readonly number[], nodeId: number): readonly number[] {
     const { liveness } = this.#parts.context;
     const trips = voters.map((id) => liveness?.tripBetween(nodeOf(id), nodeId) ?? null);
     if (!trips.every((ms) => ms !== null)) return voters;
-    const msMax = 1.3 * Math.min(...trips) + nearMs;
+    const msMax = withMargin(Math.min(...trips));
     return voters.filter((_, at) => trips[at] <= msMax);
   }
 

@@ -14,7 +14,7 @@
 import type { RawNode } from "../../raft/index.ts";
 import type { Message } from "../../raft/types.ts";
 import { nodeOf } from "./identity.ts";
-import { nearMs, timeoutMs } from "./liveness/round-trips.ts";
+import { timeoutMs, withMargin } from "./liveness/round-trips.ts";
 import type { Payload } from "./payload.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import { encodeOrder } from "./wire/relay-packets.ts";
@@ -86,7 +86,7 @@ export class RelayRoutes {
     const sources: number[] = [];
     for (const [id, { match }] of tracker.members) {
       if (nodeOf(id) === nodeOf(to) || match < index + entries.length) continue;
-      const isNear = 1.3 * (tripMs(id) ?? Infinity) + nearMs < ownMs;
+      const isNear = withMargin(tripMs(id) ?? Infinity) < ownMs;
       if (isNear && liveness?.active(nodeOf(id)) === true) sources.push(id);
     }
     return sources.sort((a, b) => tripMs(a)! - tripMs(b)!);

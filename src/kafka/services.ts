@@ -3,6 +3,7 @@
 import { assert } from "../assert.ts";
 import type { Broker, PartitionLeadership, Where } from "../broker/broker.ts";
 import { parseBrokerSettings, type BrokerSettings } from "../cluster/broker-settings.ts";
+import { majorityOf } from "../majority.ts";
 import type { Security } from "../security/security.ts";
 import type { World } from "../world.ts";
 import type { Addresses, BrokerAddress, HostPort } from "./addresses.ts";
@@ -114,7 +115,7 @@ export class Services {
     const isUp = (node: number): boolean => cluster.reaches(node);
     // Clients leave it out of their requests, and place keyless records elsewhere. A node in a minority cannot tell.
     const isOffline = (partition: number, replicas: readonly number[]): boolean =>
-      2 * replicas.filter(isUp).length <= replicas.length &&
+      replicas.filter(isUp).length < majorityOf(replicas.length) &&
       !cluster.isInMinority() &&
       records.isOffline(topic, partition);
     return found.map(({ partition, leader, leaderEpoch, replicas, leaving, whole, readers }) => ({

@@ -21,6 +21,7 @@ import type { InPacket } from "../../transport/transport.ts";
 import type { Timer, World } from "../../world.ts";
 import type { PacketWay } from "../wire/packet-kinds.ts";
 import { heartbeatMs } from "./failure-detector.ts";
+import { bootIdFrom } from "./heartbeat.ts";
 import { decodeReach, encodeReach, writesGenerations, type Reach } from "./reach.ts";
 
 /** So long a node that starts waits for the memory of others, ms. */
@@ -29,7 +30,6 @@ export const waitMs = 1_000;
 export const busyMsMax = 3_000;
 /** ... and for a member that calls and is not known here yet: another peer has to tell its address and key first. */
 const unknownMsMax = 10_000;
-const bootIdMax = 2 ** 48;
 
 /** How far a disk has come. */
 type Extent = Pick<Reach, "durable" | "generation">;
@@ -81,7 +81,7 @@ export class DiskMemory {
   constructor(options: DiskMemoryOptions) {
     this.#options = options;
     const { world, holds } = options;
-    this.#bootId = 1 + Math.floor(world.random() * bootIdMax);
+    this.#bootId = bootIdFrom(world.random());
     this.#startedAt = world.monotonic();
     this.#waits = holds;
     if (holds) this.#waitFor(waitMs);

@@ -28,6 +28,9 @@ export interface LedSum {
   readonly b: number;
 }
 
+/** From a random number in [0, 1). */
+export const bootIdFrom = (random: number): number => 1 + Math.floor(random * 2 ** 48);
+
 export interface Heartbeat {
   /** Random number of the sender's process: another one is another start. */
   readonly bootId: number;

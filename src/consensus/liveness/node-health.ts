@@ -10,6 +10,8 @@
 // slow disk is no reason for an election. Promise: pure, told the time; a disk that is merely slow
 // (any flush under 5 s) changes nothing. Left to others: handing over (host).
 
+import { majorityOf } from "../../majority.ts";
+
 export const flushMsMax = 5_000;
 const flushMsFit = 1_000;
 export const stalledMsMax = 5_000;
@@ -67,6 +69,5 @@ function reasonOf(vitals: Vitals, former: UnfitReason | null): UnfitReason | nul
   if (oldestFlushMs > (former === "flush" ? flushMsFit : flushMsMax)) return "flush";
   const stuck = stalledMs.filter((ms) => ms > stalledMsMax).length;
   const nodes = stalledMs.length + 1;
-  const majority = Math.floor(nodes / 2) + 1;
-  return isBlocked || nodes - stuck < majority ? "lanes" : null;
+  return isBlocked || nodes - stuck < majorityOf(nodes) ? "lanes" : null;
 }

@@ -17,7 +17,7 @@ import type { Timer, World } from "../../world.ts";
 import type { AgreedClock } from "./agreed-clock.ts";
 import { BlockedLinks, encodeProbe } from "./blocked-links.ts";
 import { FullDisks } from "./full-disks.ts";
-import { decodeHeartbeat, encodeHeartbeat } from "./heartbeat.ts";
+import { bootIdFrom, decodeHeartbeat, encodeHeartbeat } from "./heartbeat.ts";
 import { LeaderTable, type Leadership } from "./leader-table.ts";
 import { decodeList, decodeDigest, encodeLists, encodeDigest } from "./leader-lists.ts";
 import {
@@ -58,7 +58,6 @@ export interface NodeHeartbeatsOptions {
 
 /** The least time between two answers to one node: an answer looks at all logs that are led here. */
 const answerMsMin = heartbeatMs / 2;
-const bootIdMax = 2 ** 48;
 
 export class NodeHeartbeats {
   /** Kept current by the host. */
@@ -81,9 +80,8 @@ export class NodeHeartbeats {
   constructor(options: NodeHeartbeatsOptions) {
     this.#options = options;
     const { world } = options;
-    const bootId = 1 + Math.floor(world.random() * bootIdMax);
     this.#detector = new FailureDetector({
-      bootId,
+      bootId: bootIdFrom(world.random()),
       nowMs: world.monotonic(),
       uptimeMs: world.uptime(),
     });

@@ -13,6 +13,8 @@ const samplesKept = 32;
 const tripMsMax = 1_500;
 /** Trips that differ by less than this are as good as equal. */
 export const nearMs = 10;
+/** The longest trip that is not clearly longer than this one, ms. Wide, so that all nodes come to the same verdict. */
+export const withMargin = (tripMs: number): number => 1.3 * tripMs + nearMs;
 
 /** [node id, ms] */
 export type Trip = readonly [nodeId: number, tripMs: number];
