@@ -430,6 +430,10 @@ test.each<[string, Ways]>([
     void cluster.broker(2).topics.create({ name: "u" });
     await world.run(5_000);
     expect([await told(named), await told(null)]).toEqual(["ended", "ended"]);
+    const request = { topics: named, responsePartitionLimit: 9, cursor: null };
+    const described = ask(services, { name: "DescribeTopicPartitions", version: 0, request });
+    const failure = described.catch((error: unknown) => error);
+    expect(await cluster.until(failure)).toBeInstanceOf(ConnectionEnd);
     expect(await told([])).toBe("gateway" in ways ? "ended" : "answered");
     cluster.network.isolate(2);
     await world.run(10_000);

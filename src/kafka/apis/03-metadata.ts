@@ -5,7 +5,7 @@ import { api, ConnectionEnd } from "../api.ts";
 import { theCluster } from "../../authorize.ts";
 import { authorizedOperations } from "../authorized-operations.ts";
 import { distinct } from "../request-lists.ts";
-import { describeTopic, visibleTopics } from "../topic-metadata.ts";
+import { describeTopic, endIfHeldByDisk, visibleTopics } from "../topic-metadata.ts";
 import { array, bool, int16, int32, list, string, uuid } from "../../schema/field.ts";
 import { mayBeKafkajs } from "../kafkajs.ts";
 
@@ -56,9 +56,8 @@ export const metadata = api({
     const { topics, allowAutoTopicCreation, includeTopicAuthorizedOperations } = request;
     const { broker, addresses } = call.services;
     const isAll = topics === null || (call.version === 0 && topics.length === 0);
-    // By an old count of partitions a producer would misplace keys. Who asks for no topic learns where the others are.
-    if ((isAll || topics.length > 0 || addresses.isGateway) && broker.cluster.isHeldByDisk())
-      throw new ConnectionEnd("This node's disk takes no changes, so it may not know the topics");
+    // Who asks for no topic learns where the others are.
+    if (isAll || topics.length > 0 || addresses.isGateway) endIfHeldByDisk(call);
     const asked = isAll
       ? (await visibleTopics(call)).map((name) => ({ name, topicId: noUuid }))
       : await distinct(
