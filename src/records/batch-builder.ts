@@ -55,6 +55,16 @@ export function batchBytes(records: readonly NewRecord[]): number {
   return batchHeaderBytes + recordsBytes(records);
 }
 
+/** Halves the records until each batch has at most `bytesMax`, or one record. */
+export function batchesOf<R extends NewRecord>(
+  records: readonly R[],
+  bytesMax: number,
+): readonly (readonly R[])[] {
+  if (records.length === 1 || batchBytes(records) <= bytesMax) return [records];
+  const half = records.length >> 1;
+  return [records.slice(0, half), records.slice(half)].flatMap((some) => batchesOf(some, bytesMax));
+}
+
 /** Builds an uncompressed batch that fills target exactly; its length is batchBytes(records). At least one record. */
 export function buildBatch(
   target: Uint8Array,

@@ -1,4 +1,4 @@
-// Where the records of an atomic commit go, in which batches, and their receipts.
+// Where the records of an atomic commit go, and their receipts.
 //
 // Promise: pure. The same records and Placement give the same parts, so a few numbers a batch are enough to tell a repeated
 // request the receipts of the first, also when its topics have grown since.
@@ -6,7 +6,6 @@
 import type { TopicPartition } from "../transactions.ts";
 import { murmur2, partitionForKey } from "../../bytes/murmur2.ts";
 import { encodeUtf8 } from "../../bytes/unicode.ts";
-import { batchBytes } from "../../records/batch-builder.ts";
 import type { AtomicReceipt, AtomicRecord } from "./atomic.ts";
 
 export interface Placement {
@@ -57,16 +56,6 @@ export function partsOf(
 /** Of which record goes to which partition: the same body has other keys once their schema has a new version. */
 export function sumOf(parts: readonly Part[]): number {
   return murmur2(encodeUtf8(parts.map((part) => `${part.partition}:${part.places.join()}`).join()));
-}
-
-/** Halves the records until each batch has at most `bytesMax`, or one record. */
-export function batchesOf(
-  records: readonly AtomicRecord[],
-  bytesMax: number,
-): readonly (readonly AtomicRecord[])[] {
-  if (records.length === 1 || batchBytes(records) <= bytesMax) return [records];
-  const half = records.length >> 1;
-  return [records.slice(0, half), records.slice(half)].flatMap((some) => batchesOf(some, bytesMax));
 }
 
 /** In the order of the request. */

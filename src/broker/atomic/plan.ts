@@ -8,10 +8,10 @@ import type { SlabPool } from "../../bytes/slab.ts";
 import { isInternalTopic } from "../../cluster/topic-names.ts";
 import { refuse, type Refusal } from "../../errors.ts";
 import { limits } from "../../limits.ts";
-import { batchBytes } from "../../records/batch-builder.ts";
+import { batchBytes, batchesOf } from "../../records/batch-builder.ts";
 import type { World } from "../../world.ts";
 import type { AtomicCommit, AtomicRecord, Condition } from "./atomic.ts";
-import { batchesOf, nameOf, partsOf, type Part, type Placement } from "./layout.ts";
+import { nameOf, partsOf, type Part, type Placement } from "./layout.ts";
 
 export interface AtomicNeeds {
   readonly world: World;

@@ -6,7 +6,7 @@
 import type { PartitionAppend, TopicView } from "../../../../src/broker/broker.ts";
 import { Fault, granted, refuse, type Refusal } from "../../../../src/errors.ts";
 import { limits } from "../../../../src/limits.ts";
-import { batchBytes, buildBatch } from "../../../../src/records/batch-builder.ts";
+import { batchBytes, batchesOf, buildBatch } from "../../../../src/records/batch-builder.ts";
 import { checkRecords, placeRecords, type PartitionRecords } from "../../placement.ts";
 import { timestampOf } from "../../receipts.ts";
 import type { RecordInput } from "../../record-json.ts";
@@ -59,7 +59,7 @@ export async function append(
   const { broker, slabs, steps, options, metrics } = http.services;
   const outcomes: (Written | Refusal)[] = records.map(() => tooLarge(view));
   const batches = granted(placeRecords(http, view, records)).appends.flatMap((own) =>
-    batchesOf(own, view.maxMessageBytes),
+    fitting(own, view.maxMessageBytes),
   );
   if (batches.length === 0) return outcomes;
   const appends = await http.map(batches, ({ partition, records: own }): PartitionAppend => {
@@ -91,15 +91,11 @@ export async function append(
 }
 
 /** Without the records that are too large by themselves. */
-function batchesOf(all: PartitionRecords, bytesMax: number): readonly PartitionRecords[] {
-  const { partition, records, places } = all;
-  if (batchBytes(records) <= bytesMax) return [all];
-  if (records.length === 1) return [];
-  const half = records.length >> 1;
-  return [
-    { partition, records: records.slice(0, half), places: places.slice(0, half) },
-    { partition, records: records.slice(half), places: places.slice(half) },
-  ].flatMap((part) => batchesOf(part, bytesMax));
+function fitting({ partition, records, places }: PartitionRecords, bytesMax: number) {
+  let end = 0;
+  return batchesOf(records, bytesMax)
+    .map((own) => ({ partition, records: own, places: places.slice(end, (end += own.length)) }))
+    .filter(({ records: own }) => own.length > 1 || batchBytes(own) <= bytesMax);
 }
 
 function tooLarge({ name, maxMessageBytes }: TopicView): Refusal {
