@@ -199,7 +199,16 @@ export async function topicOrNew(
   name: string,
   wanted: NonNullable<Parameters<Client["admin"]["ensureTopic"]>[1]>,
 ): Promise<Topic> {
-  return (await findTopic(client, name, wanted)) ?? (await client.admin.ensureTopic(name, wanted));
+  const find = () => findTopic(client, name, wanted);
+  try {
+    return (await find()) ?? (await client.admin.ensureTopic(name, wanted));
+  } catch (error) {
+    // Another shard or a reader may have made it meanwhile: otherwise, or with configs that the app may not compare.
+    const mayBeThere = hasCode(error, "topic_already_exists", "topic_authorization_failed");
+    const found = mayBeThere ? await find() : null;
+    if (found === null) throw error;
+    return found;
+  }
 }
 
 function recordOf(record: ReadRecord): ChangelogPage["records"][number] {

@@ -126,6 +126,21 @@ test("a topic that is missing, or deleted under a running app, is made so that n
   expect(await policiesAfter("z")).toEqual(wanted);
 });
 
+test("a table's topic that somebody else makes a moment before the app does is taken as it is", async () => {
+  await using rig = await Rig.start();
+  const bank = app("bank");
+  bank.stream("in").groupByKey().count().to("counts");
+  const network: Network = async (_, send, { pathname }) => {
+    const answer = await send();
+    if (pathname === "/v1/topics/counts" && answer.status === 404)
+      await rig.client.admin.createTopic("counts");
+    return answer;
+  };
+  await rig.broker.send("in", keyed("x"));
+  await dealtWith(rig.run({ graph: bank.graph, network }), 1);
+  expect(await valuesOf(rig, "counts")).toEqual([1]);
+});
+
 test("a new member of an aggregate stops the app, whatever onError says, and spoils no total", async () => {
   await using rig = await Rig.start();
   const run = (...names: string[]) => {
