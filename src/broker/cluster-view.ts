@@ -181,10 +181,13 @@ export class ClusterView {
 
   isHeldByDisk(): boolean {
     const { journal, host } = this.#parts;
-    const { state, oldestFlushMs } = journal.health();
-    if (state !== "failed" && state !== "full" && oldestFlushMs < hangingMs) return false;
+    const { state, isStopped, oldestFlushMs } = journal.health();
+    if (isStopped !== true && oldestFlushMs < hangingMs) return false;
     const voters = this.#controllerVoters;
-    const fit = host.peers().filter((peer) => peer.hearsUs && peer.healthy);
+    // Where all disks are full, callers must get in to make room.
+    const fit = host
+      .peers()
+      .filter((peer) => peer.hearsUs && peer.healthy && !(peer.isFull && state === "full"));
     return fit.filter(({ nodeId }) => voters.includes(nodeId)).length >= majorityOf(voters.length);
   }
 

@@ -215,6 +215,8 @@ export interface JournalHealth {
   /** "full": appends are refused, housekeeping goes on. "failed": nothing is written until restart, until there are
    *  descriptors, or until full files can be sealed again. */
   readonly state: "ok" | "low_space" | "full" | "failed";
+  /** Not even metadata is written: it has failed, or is full to the last byte. */
+  readonly isStopped?: boolean;
   readonly detail: string;
   /** Bytes waiting for the writer. */
   readonly queuedBytes: number;

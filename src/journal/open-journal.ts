@@ -455,7 +455,14 @@ class OpenJournal implements Journal {
 
   health(): JournalHealth {
     const { bytesPending: queuedBytes, oldestFlushMs } = this.#writer;
-    return { state: this.healthState, detail: this.#detail(), queuedBytes, oldestFlushMs };
+    const isStopped = (this.#writer.fault ?? this.#compactor.stuck) !== null;
+    return {
+      state: this.healthState,
+      isStopped,
+      detail: this.#detail(),
+      queuedBytes,
+      oldestFlushMs,
+    };
   }
 
   #detail(): string {

@@ -326,3 +326,19 @@ test("an atomic commit does not wait out its time on full disks", async () => {
   expect(await commit()).toMatchObject({ code: "storage_full", sideEffects: "none" });
   expect(cluster.world.monotonic() - began).toBeLessThan(5_000);
 });
+
+test("a full disk holds its node back only where no metadata fits, and the others have room", async () => {
+  const { cluster, leader, followers } = await written(3);
+  const heldAfter = async (full: readonly BrokerNode[], name: string) => {
+    for (const { store } of full) store.disk.capacityBytes = 0;
+    void leader.broker.topics.create({ name });
+    await cluster.world.run(20_000);
+    return cluster.nodes
+      .filter(({ broker }) => broker.cluster.isHeldByDisk())
+      .map((one) => one.nodeId);
+  };
+  await fill(cluster, [followers[0]]);
+  expect(await heldAfter([], "u")).toEqual([]);
+  expect(await heldAfter([followers[0]], "v")).toEqual([followers[0].nodeId]);
+  expect(await heldAfter(cluster.nodes, "w")).toEqual([]);
+});
