@@ -118,6 +118,7 @@ async function overviewOf(
     group.type === "consumer" ? group.members.flatMap(({ topics }) => topics) : [],
   );
   for (const topic of new Set([...places.keys(), ...subscribed].filter(shows).sort())) {
+    if (onlySharesOut(groupId, topic)) continue;
     const described = await broker.topics.describePartitions(topic);
     // It was deleted.
     if ("ok" in described) continue;
@@ -138,6 +139,11 @@ async function overviewOf(
   }));
   return { group, members, partitions: timed, ...totalLag(timed) };
 }
+
+/** A Streams app's processes divide the partitions of its changelog by a group, and read nothing through it: no record waits.
+ *  The names are those of streams/runtime/changelog-format.ts. */
+const onlySharesOut = (groupId: string, topic: string): boolean =>
+  groupId.endsWith("-owners") && topic === groupId.replace(/owners$/, "changelog");
 
 /** A partition's offset is its start offset, and nobody has it alone. */
 async function shareOverview(

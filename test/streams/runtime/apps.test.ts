@@ -53,6 +53,19 @@ test("a second process stands by, and takes over when the first stops; no reset 
   await comesTo(rig, { a: 2, b: 2 });
 }, 30_000);
 
+test("the group of an app's processes is not behind in the changelog, which it only shares out", async () => {
+  await using rig = await Rig.start();
+  await rig.broker.send("words", words("a"));
+  await using _running = counting(rig);
+  await comesTo(rig, { a: 1 });
+  const group = await fetch(`${rig.broker.url}/v1/groups/words-owners`);
+  expect(await group.json()).toMatchObject({
+    members: [{ partitions: [{ topic: "words-changelog", partitions: [0] }], lag: 0 }],
+    lag: 0,
+    lagMs: 0,
+  });
+}, 30_000);
+
 test("shards are spread over the processes", async () => {
   await using rig = await Rig.start();
   await rig.broker.createTopic("words", { partitions: 3 });
