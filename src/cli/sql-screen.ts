@@ -72,14 +72,15 @@ export class SqlScreen {
     const screen = this.#terminal.screen()!;
     const warning = wrapped(this.#warning, screen.columns).slice(0, warningLinesMax);
     const shown = rows.slice(-Math.max(1, screen.rows - spareLines - warning.length));
-    const lines = this.#table(shown);
+    const lines = this.#table(shown).map((line) => cut(line, screen.columns));
     if (shown.length < rows.length)
       lines.push(`(the last ${shown.length} of ${isCut ? "over " : ""}${rows.length} rows)`);
     lines.push(...warning);
     const back = this.#linesDrawn === 0 ? "" : `\x1b[${this.#linesDrawn}F`;
     this.#linesDrawn = lines.length;
-    // Without wrapping, so that a row is one line however wide its characters are.
-    const text = lines.map((line) => `${line.slice(0, screen.columns)}\x1b[K\n`).join("");
+    // Without wrapping, so that a row is one line however wide its characters are. Erased first: behind a full line,
+    // that would take its last character.
+    const text = lines.map((line) => `\x1b[K${line}\n`).join("");
     await this.#terminal.out(`${back}\x1b[?7l${text}\x1b[?7h\x1b[J`);
   }
 
@@ -93,6 +94,10 @@ export class SqlScreen {
     return [...tableLines([titles, rule, ...cells])];
   }
 }
+
+/** Marked, or the first digits of a number would pass for all of it. */
+const cut = (line: string, width: number): string =>
+  line.length > width ? `${line.slice(0, width - 1)}…` : line;
 
 const wrapped = (text: string, width: number): string[] =>
   text.match(new RegExp(`.{1,${width}}`, "gsu")) ?? [];
