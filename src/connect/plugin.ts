@@ -97,7 +97,7 @@ export interface SinkWriter {
 interface Definition<Table extends ConfigTable> {
   /** For `connector.class`: "postgres". */
   readonly name: string;
-  /** Java class names whose configurations it takes. */
+  /** Java class names whose configurations it takes. The list of plugins shows the first. */
   readonly aliases?: readonly string[];
   /** One sentence. */
   readonly doc?: string;

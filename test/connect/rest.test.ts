@@ -92,7 +92,9 @@ test.concurrent("all that is wrong with a configuration is told at once", async 
   expect((await ask("GET /connector-plugins/FileStreamSink/config")).text).toContain(
     "topics.regex",
   );
-  expect((await ask("GET /connector-plugins")).text).toContain("FileStreamSourceConnector");
+  const plugins = (await ask("GET /connector-plugins")).text;
+  expect(plugins).toContain("FileStreamSourceConnector");
+  expect(plugins).toContain("io.debezium.connector.mysql.MySqlConnector");
 });
 
 test.concurrent(

@@ -7,9 +7,9 @@ import { mysqlSettings } from "./settings.ts";
 export const mysql = defineSource({
   name: "mysql",
   aliases: [
-    "mariadb",
     "io.debezium.connector.mysql.MySqlConnector",
     "io.debezium.connector.mariadb.MariaDbConnector",
+    "mariadb",
   ],
   doc: "The rows of MySQL or MariaDB tables and all their changes, as Debezium's events.",
   config: mysqlSettings,
