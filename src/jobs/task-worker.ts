@@ -2,7 +2,7 @@
 
 import { format } from "node:util";
 import { parentPort } from "node:worker_threads";
-import { connect } from "../../edge/client/client.ts";
+import { connect, RivuletError } from "../../edge/client/client.ts";
 import { verifyChainsOnDeno } from "../deno-chains.ts";
 import { codes, Fault, type Code } from "../errors.ts";
 import { systemWorld as world, within } from "../world.ts";
@@ -153,8 +153,10 @@ function leave(id: number): void {
 /** A Fault and the client's error keep their code. */
 function stepOfThrown(thrown: unknown): Step {
   const { code, message = String(thrown) } = Object(thrown) as { code?: string; message?: string };
+  // The message of the client's error would tell the code twice.
+  const problem = thrown instanceof RivuletError ? thrown.problem : null;
   if (code !== undefined && Object.hasOwn(codes, code))
-    return { code: code as Code, detail: message };
+    return { code: code as Code, detail: problem?.detail ?? message };
   log("error", traceOf(thrown));
   return { code: "unknown_server_error", detail: message };
 }

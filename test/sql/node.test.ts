@@ -78,6 +78,9 @@ test("a query and INSERT fail while their topic is deleted, and no result is los
   expect(await sql.rows(insert("'ann', 1")).catch(String)).toMatch(
     /unknown_topic_or_partition: Unknown topic "orders".*former partitions/,
   );
+  expect(await sql.rows("PRINT orders").catch(String)).toMatch(
+    /^Error: unknown_topic_or_partition: Unknown topic "orders"/,
+  );
 }, 120_000);
 
 test("a query is paused, resumed and dropped; its name then starts from nothing, and nothing is left behind", async () => {
