@@ -418,9 +418,9 @@ test.each<[string, Ways]>([
   "a %s whose disk has failed tells no old count of partitions, while others know better",
   async (_, ways) => {
     const { cluster, world, services } = await atFirstNode(ways);
-    const told = (topics: object[] | null) =>
+    const told = (topics: object[] | null, version = 12) =>
       cluster.until(
-        ask(services, { name: "Metadata", version: 12, request: { topics } }).then(
+        ask(services, { name: "Metadata", version, request: { topics } }).then(
           () => "answered",
           (error: unknown) => (error instanceof ConnectionEnd ? "ended" : error),
         ),
@@ -435,6 +435,8 @@ test.each<[string, Ways]>([
     const failure = described.catch((error: unknown) => error);
     expect(await cluster.until(failure)).toBeInstanceOf(ConnectionEnd);
     expect(await told([])).toBe("gateway" in ways ? "ended" : "answered");
+    // kafkajs would come back to the same address for ever.
+    expect(await told(named, 6)).toBe("gateway" in ways ? "ended" : "answered");
     cluster.network.isolate(2);
     await world.run(10_000);
     expect(await told([])).toBe("answered");

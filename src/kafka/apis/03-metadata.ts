@@ -56,8 +56,9 @@ export const metadata = api({
     const { topics, allowAutoTopicCreation, includeTopicAuthorizedOperations } = request;
     const { broker, addresses } = call.services;
     const isAll = topics === null || (call.version === 0 && topics.length === 0);
-    // Who asks for no topic learns where the others are.
-    if (isAll || topics.length > 0 || addresses.isGateway) endIfHeldByDisk(call);
+    // Who asks for no topic learns where the others are. kafkajs leaves its first address only if it cannot connect there.
+    const asksElsewhere = (isAll || topics.length > 0) && !mayBeKafkajs(call);
+    if (asksElsewhere || addresses.isGateway) endIfHeldByDisk(call);
     const asked = isAll
       ? (await visibleTopics(call)).map((name) => ({ name, topicId: noUuid }))
       : await distinct(
