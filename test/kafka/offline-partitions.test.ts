@@ -444,3 +444,18 @@ test.each<[string, Ways]>([
   },
   30_000,
 );
+
+test.each([0, 1])(
+  "a node whose disk has failed sends away who asks for a coordinator that it cannot learn of (key type %d)",
+  async (keyType) => {
+    const { cluster, world, services } = await atFirstNode({ advertise: gateway });
+    cluster.node(1).store.disk.failNext("append", "storage_failed");
+    void cluster.broker(2).topics.create({ name: "u" });
+    await world.run(5_000);
+    const request = { key: "g", keyType };
+    const asking = ask(services, { name: "FindCoordinator", version: 2, request });
+    const told = await cluster.until(asking.catch((error: unknown) => error));
+    expect(told).toBeInstanceOf(ConnectionEnd);
+  },
+  30_000,
+);
