@@ -184,10 +184,9 @@ export class ClusterView {
     const { state, isStopped, oldestFlushMs } = journal.health();
     if (isStopped !== true && oldestFlushMs < hangingMs) return false;
     const voters = this.#controllerVoters;
-    // Where all disks are full, callers must get in to make room.
-    const fit = host
-      .peers()
-      .filter((peer) => peer.hearsUs && peer.healthy && !(peer.isFull && state === "full"));
+    const fit = host.peers().filter((peer) => peer.hearsUs && peer.healthy);
+    // Where all disks are full, callers must get in to make room. Else a full one counts: it may still take metadata.
+    if (state === "full" && fit.every((peer) => peer.isFull)) return false;
     return fit.filter(({ nodeId }) => voters.includes(nodeId)).length >= majorityOf(voters.length);
   }
 

@@ -327,7 +327,7 @@ test("an atomic commit does not wait out its time on full disks", async () => {
   expect(cluster.world.monotonic() - began).toBeLessThan(5_000);
 });
 
-test("a full disk holds its node back only where no metadata fits, and the others have room", async () => {
+test("a full disk holds its node back only where no metadata fits, and another one has room", async () => {
   const { cluster, leader, followers } = await written(3);
   const heldAfter = async (full: readonly BrokerNode[], name: string) => {
     for (const { store } of full) store.disk.capacityBytes = 0;
@@ -340,5 +340,10 @@ test("a full disk holds its node back only where no metadata fits, and the other
   await fill(cluster, [followers[0]]);
   expect(await heldAfter([], "u")).toEqual([]);
   expect(await heldAfter([followers[0]], "v")).toEqual([followers[0].nodeId]);
+  // Below its mark a disk still takes metadata, such as the revocation of a key.
+  const { store, journal } = followers[1];
+  store.disk.capacityBytes = store.disk.usedBytes() + 900_000;
+  expect(await heldAfter([], "x")).toEqual([followers[0].nodeId]);
+  expect(journal.health()).toMatchObject({ state: "full", isStopped: false });
   expect(await heldAfter(cluster.nodes, "w")).toEqual([]);
 });
