@@ -9,6 +9,7 @@
 // Left to others: topics, limits, waiting (broker), Raft (consensus).
 
 import type { SlabPool } from "../bytes/slab.ts";
+import { AppendQuota } from "../consensus/append-quota.ts";
 import type { InitialMembers, Provenance, Replica, ReplicaHost } from "../consensus/replica.ts";
 import { refusalOf, refuse, type Done, type Refusal } from "../errors.ts";
 import type { Journal, LogStart, Settled } from "../journal/journal.ts";
@@ -77,6 +78,9 @@ export interface PartitionOptions {
   readonly large?: LargeBatches;
   readonly tier?: TierAccess;
   readonly room?: ProducerRoom;
+  /** Of the node's appends that wait for a replica to get ready; left out: one of its own. Not the journal's quota, or a replay
+   *  that hangs would stop all partitions. */
+  readonly unready?: AppendQuota;
   readonly onAbortedAtLoss?: OnAbortedAtLoss;
 }
 
@@ -125,6 +129,9 @@ export class Partition {
   readonly #committed: CommittedReader;
   readonly #slabs: SlabPool;
   readonly #lagMsMax: number;
+  readonly #unready: AppendQuota;
+  /** Appends that wait for the replica to get ready. */
+  #waiting = 0;
   /** The last that was stamped: its append may wait in a queue, so that no entry carries it yet. */
   #appendTime = 0;
 
@@ -132,6 +139,7 @@ export class Partition {
   constructor(options: PartitionOptions, machine: PartitionMachine, replica: Replica) {
     const { journal, slabs, logId, lagMsMax = lagMsDefault, large = null, tier } = options;
     this.#lagMsMax = lagMsMax;
+    this.#unready = options.unready ?? new AppendQuota(journal);
     this.logId = logId;
     this.endWhenOpened = replica.nextOffset;
     this.#journal = journal;
@@ -514,13 +522,16 @@ export class Partition {
     request: AppendRequest,
     answer: (outcome: AppendOutcome) => void,
   ): Promise<void> {
-    const bytes = request.isOwn === true ? 0 : request.batch.bytes.length;
+    // The first is always taken, for it wakes the replica.
+    const bytes = request.isOwn === true || this.#waiting === 0 ? 0 : request.batch.bytes.length;
     // An election would wait for room on a full disk; who wants to append hears of it now.
-    const noRoom = this.replica.admit(bytes);
+    const noRoom = this.replica.admit(0) ?? this.#unready.admit(bytes);
     if (noRoom !== null) return this.#appender.turnAway(request, noRoom, answer);
     request.batch.retain();
+    this.#waiting += 1;
     await this.#whenReady((refusal) => {
-      this.replica.leave(bytes);
+      this.#waiting -= 1;
+      this.#unready.leave(bytes);
       if (refusal === null) this.#appender.submit(this.#stamped(request), answer);
       else this.#appender.turnAway(request, refusal, answer);
     });

@@ -6,6 +6,7 @@
 import { controllerLogId } from "../consensus/identity.ts";
 import type { InitialMembers, ReplicaHost } from "../consensus/replica.ts";
 import type { SlabPool } from "../bytes/slab.ts";
+import { AppendQuota } from "../consensus/append-quota.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
 import { logIndex } from "../quantities.ts";
 import type { OnAbortedAtLoss } from "./aborted-transactions.ts";
@@ -39,13 +40,13 @@ export interface OpenOptions extends Pick<PartitionOptions, "records" | "provena
 
 export class Partitions {
   readonly tier: TierAccess = { read: null };
-  readonly #options: PartitionsOptions & { readonly room: ProducerRoom };
+  readonly #options: PartitionsOptions & Pick<PartitionOptions, "room" | "unready">;
   readonly #open = new Map<string, Partition>();
 
   constructor(options: PartitionsOptions) {
     const counts = () => this.#open.values().map((one) => one.producerCount);
     const room = new ProducerRoom(options.producerIdsMax ?? Infinity, counts);
-    this.#options = { ...options, room };
+    this.#options = { ...options, room, unready: new AppendQuota(options.journal) };
   }
 
   /** The partition; an empty one is created when the journal has none.

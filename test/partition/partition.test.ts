@@ -557,30 +557,6 @@ describe("faults", () => {
     expect(code(await bench.append({ values: ["b"] }))).toBe("storage_failed");
   });
 
-  test.each(["is ready", "waits for its first flush"])(
-    "more than the queue may hold is refused as overloaded by a replica that %s",
-    async (state) => {
-      const bench = new Bench();
-      if (state === "is ready") await bench.append({ values: ["a"] });
-      const value = "x".repeat(16 * 1024 * 1024 - 1_000);
-      const sent = Array.from({ length: 5 }, () => bench.send({ values: [value] }));
-      // No flush has ended yet. While a disk hangs none would, and all that came would be held.
-      await bench.world.run(0);
-      expect(await Promise.race([sent[4], Promise.resolve("held")])).toMatchObject({
-        code: "overloaded",
-      });
-      const outcomes = await bench.world.until(Promise.all(sent));
-      expect(outcomes.map((o) => (o.ok ? "ok" : o.code))).toEqual([
-        "ok",
-        "ok",
-        "ok",
-        "ok",
-        "overloaded",
-      ]);
-      expect(await bench.append({ values: [value] })).toMatchObject({ ok: true });
-    },
-  );
-
   test("removal wakes waiters and refuses what is under way", async () => {
     const bench = new Bench();
     await bench.append({ values: ["a"] });

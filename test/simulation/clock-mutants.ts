@@ -76,9 +76,9 @@ export const clockMutants: readonly Mutant[] = [
   {
     id: "an append is stamped before its leader knows the time",
     file: "src/partition/partition.ts",
-    find: "await this.#whenReady((refusal) => {\n      this.replica.leave(bytes);\n      if (refusal === null) this.#appender.submit(this.#stamped(request), answer);",
+    find: "await this.#whenReady((refusal) => {\n      this.#waiting -= 1;\n      this.#unready.leave(bytes);\n      if (refusal === null) this.#appender.submit(this.#stamped(request), answer);",
     replace:
-      "this.#stamped(request); await this.#whenReady((refusal) => { this.replica.leave(bytes); if (refusal === null) this.#appender.submit(request, answer);",
+      "this.#stamped(request); await this.#whenReady((refusal) => { this.#waiting -= 1; this.#unready.leave(bytes); if (refusal === null) this.#appender.submit(request, answer);",
     test: "test/partition/partition.test.ts",
   },
   {
