@@ -254,8 +254,9 @@ function passGate(services: Services, routeOf: RouteFinder, context: RequestCont
   const route = isHealthCheck(context)
     ? routeOf("GET", "/readyz")
     : routeOf(request.method, context.path);
-  if (services.broker.cluster.isRemoved() && !outlastsRemoval(context, route))
-    return finish(services, context, atGate, { refused: removed });
+  const away = services.broker.cluster.isRemoved() ? removed : services.security.held;
+  if (away !== null && !isAboutNode(context, route))
+    return finish(services, context, atGate, { refused: away });
   if (!isProbe(route) && !context.place.take(requestBytes + headBytesOf(context)))
     return finish(services, context, atGate, { refused: tooMuchUnderWay });
   const waiting = route !== undefined && needsNoSlice(route) ? null : services.slices.take(request);
@@ -279,7 +280,7 @@ const isProbe = (route: Route | undefined): boolean =>
   route?.path === "/livez" || route?.path === "/readyz";
 
 /** What tells of the node itself, or of its removal. A browser shows no refusal after a preflight that failed. */
-const outlastsRemoval = (
+const isAboutNode = (
   { request, path, headers }: RequestContext,
   route: Route | undefined,
 ): boolean =>
@@ -287,6 +288,7 @@ const outlastsRemoval = (
   isConsolePath(path) ||
   (path === "/" && (headers["accept"] ?? "").includes("text/html")) ||
   route?.id === "getMetrics" ||
+  route?.id === "getDiagnostics" ||
   route?.id === "removeNode" ||
   request.method === "OPTIONS";
 

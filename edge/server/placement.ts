@@ -71,8 +71,6 @@ export function placeRecords(
   if (call.partition >= view.partitions) return unknownPartition(call.topic, call.partition, view);
   const errors = checkRecords(call, view, records);
   if (errors.length > 0) return refuseMisfits(errors);
-  const stale = call.partition < 0 ? refuseStaleKeys(call, records) : null;
-  if (stale !== null) return stale;
   const now = call.services.world.now();
   let keyless = -1;
   for (const record of records) {
@@ -83,18 +81,6 @@ export function placeRecords(
     else record.partition = keyless < 0 ? (keyless = keylessPartition(call, view)) : keyless;
   }
   return { ok: true, records, appends: byPartition(records) };
-}
-
-/** A node that its disk keeps behind never hears of added partitions: it would place a key elsewhere than the others do. */
-export function refuseStaleKeys(
-  { services }: RouteContext,
-  records: readonly Pick<RecordInput, "key" | "partition">[],
-): Refusal | null {
-  const placesKey = records.some(({ key, partition }) => key !== null && partition < 0);
-  if (!placesKey || !services.broker.cluster.isHeldByDisk()) return null;
-  const detail =
-    "Cannot place a key: this node's disk takes no changes, so it may not know all partitions. Ask another node";
-  return refuse("stale_partition_count", detail);
 }
 
 export function unknownPartition(topic: string, partition: number, view: TopicView): Refusal {

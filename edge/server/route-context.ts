@@ -168,7 +168,7 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
   /** Why a call that was let in must not go on: its credential has ended, its route's right, or one that a change has used. null: it may. */
   lapsed(): Refusal | null {
     const { security } = this.services;
-    if (security.mode === "off") return null;
+    if (security.mode === "off") return security.held;
     const { action, resource: type, of } = this.route;
     const ended = security.ended(this.caller);
     if (type === "public") return null;

@@ -18,7 +18,7 @@ import { auditMove, checkOffsets } from "./group-offsets.ts";
 import { fenced } from "./group-requests.ts";
 import { idempotencyKeyField, spendKey } from "./idempotency-key.ts";
 import { forCaller } from "./leaving.ts";
-import { checkRecords, refuseMisfits, refuseStaleKeys } from "./placement.ts";
+import { checkRecords, refuseMisfits } from "./placement.ts";
 import { countExpired } from "./receipts.ts";
 import { errorsMax } from "./record-json.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -211,7 +211,7 @@ async function refuseRecords(
       errors.push({ ...error, index: places[error.index!] });
   }
   if (expired > 0) call.setHeader(headerNames.recordsExpired, String(expired));
-  if (errors.length === 0) return call.lapsed() ?? refuseStaleKeys(call, records);
+  if (errors.length === 0) return call.lapsed();
   return refuseMisfits(errors.slice(0, errorsMax));
 }
 

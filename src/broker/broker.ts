@@ -497,8 +497,8 @@ export interface ClusterVerbs extends PlacementVerbs, MaintenanceVerbs {
   reaches(nodeId: number): boolean;
   /** It reaches no majority of the controller's voters: the nodes that seem down may be the cluster. */
   isInMinority(): boolean;
-  /** Its disk takes no writes, and fit nodes that hear it can change the metadata without it: what it knows may stay old for ever. */
-  isHeldByDisk(): boolean;
+  /** Its disk takes no writes, and fit nodes that hear it can change the metadata without it: what it knows may grow old for ever. */
+  mayFallBehind(): boolean;
   /** This node is no member any more, by its own metadata. It hears no news. */
   isRemoved(): boolean;
   /** Some partition has no majority without these nodes. Cost: all replicas. */

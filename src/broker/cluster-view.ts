@@ -179,7 +179,7 @@ export class ClusterView {
     return !this.#reachesMost(this.#controllerVoters);
   }
 
-  isHeldByDisk(): boolean {
+  mayFallBehind(): boolean {
     const { journal, host } = this.#parts;
     const { state, isStopped, oldestFlushMs } = journal.health();
     if (isStopped !== true && oldestFlushMs < hangingMs) return false;

@@ -116,7 +116,7 @@ export function clusterVerbs(parts: BrokerParts): ClusterVerbs {
     nodes: () => cluster.nodes(),
     reaches,
     isInMinority: () => cluster.isInMinority(),
-    isHeldByDisk: () => cluster.isHeldByDisk(),
+    mayFallBehind: () => cluster.mayFallBehind(),
     isRemoved: () => controller.state.removedNodes.has(parts.nodeId),
     needs: (nodeIds) => cluster.needs(nodeIds),
     likelyLeader: (voters) => cluster.likelyLeader(voters),

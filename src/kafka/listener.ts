@@ -7,7 +7,7 @@ import type { SlabPool } from "../bytes/slab.ts";
 import { limits } from "../limits.ts";
 import { ConnectionTable } from "../sockets/connection-table.ts";
 import { Crowd } from "../sockets/crowd.ts";
-import { bind, type Listen, type Sockets } from "../sockets/listen.ts";
+import { bind, type Listen, type SocketEvents, type Sockets } from "../sockets/listen.ts";
 import type { ServerTls } from "../sockets/tls.ts";
 import { costsMax } from "../sockets/turn-costs.ts";
 import { offendersBudget } from "../sockets/duty-cycle.ts";
@@ -39,13 +39,17 @@ export interface ListenerOptions {
 }
 
 export class Listener {
+  readonly port: number;
+  readonly #options: ListenerOptions;
   readonly #table: ConnectionTable<Connection>;
-  readonly #sockets: Sockets;
+  readonly #events: SocketEvents<Connection>;
+  /** null: paused, stopped, or being bound again. */
+  #sockets: Sockets | null;
+  #wanted: "open" | "paused" | "stopped" = "open";
 
-  private constructor(
-    { services, slabs, connectionsMax, httpUrl, deferDear, say }: ListenerOptions,
-    listen: Listen,
-  ) {
+  private constructor(options: ListenerOptions, listen: Listen) {
+    this.#options = options;
+    const { services, slabs, connectionsMax, httpUrl, deferDear, say } = options;
     const { world } = services;
     const table = new ConnectionTable<Connection>(world, connectionsMax);
     this.#table = table;
@@ -81,35 +85,57 @@ export class Listener {
       httpUrl,
       say: quieted(say, () => world.monotonic()),
     };
-    this.#sockets = listen({
+    this.#events = {
       open: (wire) => table.opened(new Connection(parts, wire)),
       closed: (connection) => connection.disconnected(() => table.closed(connection)),
-    });
+    };
+    this.#sockets = listen(this.#events);
+    this.port = this.#sockets.port;
   }
 
   /** Throws what the runtime throws when the port cannot be bound (`code` EADDRINUSE, EACCES). */
   static async open(options: ListenerOptions): Promise<Listener> {
-    const { host, port, tls } = options;
-    return new Listener(
-      options,
-      await bind({ hostname: host, port, allowHalfOpen: false, tls }, options.services.world),
-    );
-  }
-
-  get port(): number {
-    return this.#sockets.port;
+    return new Listener(options, await bindAt(options.port, options));
   }
 
   get connections(): number {
     return this.#table.size;
   }
 
+  /** Refuses connections until resume(), and ends each open one once it is answered. */
+  pause(): void {
+    if (this.#wanted !== "open") return;
+    this.#unbind("paused");
+    this.#table.finish();
+  }
+
+  /** On the same port. Throws as open(), and is still paused then. */
+  async resume(): Promise<void> {
+    if (this.#wanted !== "paused") return;
+    this.#wanted = "open";
+    try {
+      this.#sockets = (await bindAt(this.port, this.#options))(this.#events);
+    } finally {
+      if (this.#wanted !== "open") this.#unbind(this.#wanted);
+      else if (this.#sockets === null) this.#wanted = "paused";
+    }
+  }
+
   /** Takes no new connection; answers under way have graceMs. */
   async stop(graceMs: number): Promise<void> {
-    this.#sockets.stop();
+    this.#unbind("stopped");
     await this.#table.stop(graceMs);
   }
+
+  #unbind(wanted: "paused" | "stopped"): void {
+    this.#wanted = wanted;
+    this.#sockets?.stop();
+    this.#sockets = null;
+  }
 }
+
+const bindAt = (port: number, { host, tls, services }: ListenerOptions): Promise<Listen> =>
+  bind({ hostname: host, port, allowHalfOpen: false, tls }, services.world);
 
 /** One warning a second, with how many there were: whoever sends rubbish must not fill the log. */
 function quieted(say: ConnectionParts["say"], now: () => number): ConnectionParts["say"] {

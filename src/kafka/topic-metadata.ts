@@ -2,16 +2,10 @@
 
 import { isInternalTopic } from "../cluster/topic-names.ts";
 import { noUuid } from "../schema/field.ts";
-import { ConnectionEnd, type Call } from "./api.ts";
+import type { Call } from "./api.ts";
 import { authorizedOperations } from "./authorized-operations.ts";
 import { errorCodes, metadataErrorCode } from "./errors.ts";
 import { refuseMutation } from "./throttling.ts";
-
-/** Throws ConnectionEnd, so that the client asks another node: by an old count of partitions it would misplace keys. */
-export function endIfHeldByDisk({ services }: Call): void {
-  if (services.broker.cluster.isHeldByDisk())
-    throw new ConnectionEnd("This node's disk takes no changes, so it may not know the topics");
-}
 
 /** The names of all topics that the caller may describe. */
 export async function visibleTopics(call: Call): Promise<readonly string[]> {

@@ -61,6 +61,7 @@ export async function openKafkaPort(
         deferDear: node.deferDear,
         say: (level, message, facts) => log.write(level, message, { ...facts }),
       });
+      pauseWhileHeld(listener, node);
       return { host, port: listener.port, stop: (graceMs) => listener.stop(graceMs) };
     } catch (fault) {
       const isTaken = fault instanceof Error && "code" in fault && fault.code === "EADDRINUSE";
@@ -72,6 +73,24 @@ export async function openKafkaPort(
     }
   }
 }
+
+/** A refused connection is the one sign at which every client turns to another node: kafkajs does at no other. */
+function pauseWhileHeld(
+  listener: Listener,
+  { security, world, log }: { security: Security; world: World; log: Log },
+): void {
+  const follow = (): void => {
+    if (security.held !== null) return listener.pause();
+    listener.resume().catch((fault: unknown) => {
+      log.write("error", "Cannot open the Kafka port again, and will try on", { fault });
+      world.setTimer(rebindMs, follow);
+    });
+  };
+  security.onChange(follow);
+  follow();
+}
+
+const rebindMs = 1_000;
 
 /** `isOvertaken`: the port was free when the cluster was told of it, and a new start may choose another. */
 function unbound(

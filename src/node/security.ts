@@ -12,6 +12,7 @@ import type { Journal } from "../journal/journal.ts";
 import { newNodeKey, type NodeKey } from "../node-key.ts";
 import { AuditQueue } from "../security/audit-queue.ts";
 import { facts, isWeaker, type AuthMode, type AuthOptions } from "../security/auth-mode.ts";
+import { DiskHold } from "../security/disk-hold.ts";
 import { Freshness } from "../security/freshness.ts";
 import { theNode } from "../security/principals.ts";
 import { Security } from "../security/security.ts";
@@ -64,7 +65,6 @@ export async function openSecurity(
       staleMsMax: auth.staleMsMax,
       isFresh: controller.hasCaughtUp,
       catchUp: () => broker.cluster.catchUp(),
-      isHeldByDisk: () => broker.cluster.isHeldByDisk(),
       onWarning: (detail) =>
         detail === null
           ? log.write("info", "Keys and ACLs are up to date again")
@@ -74,7 +74,21 @@ export async function openSecurity(
   const committed = commitMode(security, auth.mode);
   // Among others it needs a leader, which may not be there yet.
   if (controller.alone) await committed;
+  if (calls !== null) security.heed(diskHoldOf(broker, { world, log }));
   return security;
+}
+
+function diskHoldOf(
+  { cluster }: LocalBroker,
+  { world, log }: Pick<SecurityNeeds, "world" | "log">,
+): DiskHold {
+  const hold = new DiskHold(world, cluster);
+  hold.onChange((isOn) =>
+    isOn
+      ? log.write("error", "The disk keeps this node behind the others, so it sends callers away")
+      : log.write("info", "This node has caught up, and serves callers again"),
+  );
+  return hold;
 }
 
 /** local.key shows that callers were checked once. The secret came with the mode, and stays when a person turns that off. */

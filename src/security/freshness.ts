@@ -16,8 +16,6 @@ export interface FreshnessParts {
   readonly isFresh: boolean;
   /** ok: all that was committed before the call is known here. */
   readonly catchUp: () => Promise<{ readonly ok: boolean }>;
-  /** Its own disk keeps the node behind, not a cut: it would pass a revoked key's requests on for ever. Left out: never. */
-  readonly isHeldByDisk?: () => boolean;
   /** Hears when warning() begins and ends. */
   readonly onWarning: (warning: string | null) => void;
 }
@@ -27,8 +25,6 @@ export class Freshness {
   /** Monotonic ms; -Infinity: not since the start. */
   #confirmedAt: number;
   #timer: Timer | null = null;
-  /** Until the next confirmation. */
-  #isHeld = false;
   #hasWarned = false;
   #isClosed = false;
 
@@ -44,10 +40,6 @@ export class Freshness {
   }
 
   get isStale(): boolean {
-    return this.#isHeld || this.isTooOld;
-  }
-
-  get isTooOld(): boolean {
     const { staleMsMax } = this.#parts;
     return staleMsMax !== undefined && this.#ageMs > staleMsMax;
   }
@@ -71,12 +63,11 @@ export class Freshness {
   }
 
   async #ask(): Promise<void> {
-    const { world, catchUp, isHeldByDisk, onWarning, staleMsMax = Infinity } = this.#parts;
+    const { world, catchUp, onWarning, staleMsMax = Infinity } = this.#parts;
     const askedAt = world.monotonic();
     const { ok } = await catchUp();
     if (this.#isClosed) return;
     if (ok) this.#confirmedAt = askedAt;
-    this.#isHeld = !ok && this.#ageMs >= warnAfterMs && (this.#isHeld || isHeldByDisk?.() === true);
     const warning = this.warning();
     if (this.#hasWarned !== (warning !== null)) onWarning(warning);
     this.#hasWarned = warning !== null;

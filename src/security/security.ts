@@ -24,6 +24,7 @@ import { aclTable, type Acl } from "./acls.ts";
 import { apiKeyPrefix, checkApiKey, digestOf, newKeyText } from "./api-keys.ts";
 import { Audit, changesSomething, type AuditSink, type FailedLogin } from "./audit.ts";
 import { facts, isWeaker, type AuthMode, type AuthOptions } from "./auth-mode.ts";
+import type { DiskHold } from "./disk-hold.ts";
 import { FailedLogins, type Attempt } from "./failed-logins.ts";
 import type { Freshness } from "./freshness.ts";
 import { keyUnknownYet, wrongToken } from "./jwt.ts";
@@ -70,6 +71,7 @@ export class Security {
   readonly #localDigest: string;
   readonly #listeners = new Set<() => void>();
   readonly #granted = new Map<string, Credential>();
+  #diskHold: DiskHold | null = null;
   #mode: AuthMode = "off";
   /** Both of this epoch, to spare each question the look-ups of derived(). */
   #quotaRows: ReadonlyMap<string, Quota> | null = null;
@@ -95,12 +97,7 @@ export class Security {
     this.localKey = newKeyText(world, "local");
     this.#localDigest = digestOf(this.localKey);
     this.#follow();
-    store.onChange(() => {
-      this.#follow();
-      for (const listener of this.#listeners) listener();
-      // Not while the controller applies entries.
-      world.defer(() => this.#watches.sweep());
-    });
+    store.onChange(() => this.#changed());
   }
 
   /** The stricter of this node's and the cluster's. */
@@ -110,6 +107,17 @@ export class Security {
 
   get clusterMode(): AuthMode {
     return (this.rows(facts).get("auth") ?? "off") as AuthMode;
+  }
+
+  /** Why this node serves nobody for now, with auth or without (disk-hold.ts); null: it serves. */
+  get held(): Refusal | null {
+    return this.#diskHold?.isOn === true ? heldByDisk : null;
+  }
+
+  /** Once, at a node that has peers. It is closed with this. */
+  heed(diskHold: DiskHold): void {
+    this.#diskHold = diskHold;
+    diskHold.onChange(() => this.#changed());
   }
 
   /** Random, and the same at every node once the cluster has a mode; until then this node's own. */
@@ -145,7 +153,7 @@ export class Security {
     return this.#store.catchUp();
   }
 
-  /** Hears of each new epoch, until the answer is called. The listener must not throw. */
+  /** Hears of each new epoch and each change of `held`, until the answer is called. The listener must not throw. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
@@ -161,7 +169,8 @@ export class Security {
   ): Authenticated | Promise<Authenticated> {
     const isKey = use === "bearer" && text.startsWith(apiKeyPrefix);
     // Clients give up at a 401. An expired token still gets one, to be renewed, and so does a cookie, for the login.
-    const mayBeNew = use === "bearer" && this.freshness?.mayLackCredentials === true;
+    const isBehind = this.held !== null || this.freshness?.mayLackCredentials === true;
+    const mayBeNew = use === "bearer" && isBehind;
     const noted = (outcome: Authenticated): Authenticated => {
       if (
         outcome === keyUnknownYet ||
@@ -246,16 +255,16 @@ export class Security {
 
   /** Why this node allows the caller nothing for now, whatever its rights; null: it decides as usual. */
   unavailable({ principal }: Credential, describesCluster = false): Refusal | null {
-    const isUnaudited = this.#auth.auditRequired === true && this.#sink?.isFull === true;
+    if (principal === localUser) return null;
     // Only its own /metrics raise the alert of a bad disk.
-    const isStale = describesCluster ? this.freshness?.isTooOld : this.freshness?.isStale;
-    if (!(isStale || isUnaudited) || principal === localUser) return null;
-    return isStale ? stale : unaudited;
+    if (this.held !== null && !describesCluster) return this.held;
+    if (this.freshness?.isStale === true) return stale;
+    return this.#auth.auditRequired === true && this.#sink?.isFull === true ? unaudited : null;
   }
 
   /** Why a caller that was let in is not served any more; null: it is. */
   ended(caller: Credential): Refusal | null {
-    if (this.#mode !== "on") return null;
+    if (this.held !== null || this.#mode !== "on") return this.held;
     if (this.world.now() >= caller.expiresAt) return expired;
     return caller.isRevoked() ? revoked : this.unavailable(caller);
   }
@@ -287,12 +296,20 @@ export class Security {
   /** After the doors and before the broker: the last events are written. */
   async close(): Promise<void> {
     this.freshness?.close();
+    this.#diskHold?.close();
     this.audit.flush();
     await this.#sink?.close();
   }
 
   get #acls(): AclMatcher {
     return (this.#matcher ??= this.derived(aclTable, matcherOf));
+  }
+
+  #changed(): void {
+    this.#follow();
+    for (const listener of this.#listeners) listener();
+    // Not while the controller applies entries.
+    this.world.defer(() => this.#watches.sweep());
   }
 
   #follow(): void {
@@ -351,7 +368,12 @@ const expired = refuse("authentication_failed", "The credential has expired");
 const revoked = refuse("authentication_failed", "The credential was revoked");
 const stale = refuse(
   "security_metadata_stale",
-  "This node has not heard the controller for longer than --auth-stale-max, or its disk takes no changes, so it may not know of a revocation. Ask another node",
+  "This node has not heard the controller for longer than --auth-stale-max, so it may not know of a revocation. Ask another node",
+  { retryAfterMs: 1_000 },
+);
+const heldByDisk = refuse(
+  "shutting_down",
+  "This node's disk takes no changes, so it has missed one to the cluster's metadata: ask another node",
   { retryAfterMs: 1_000 },
 );
 const unaudited = refuse(

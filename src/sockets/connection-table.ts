@@ -63,12 +63,17 @@ export class ConnectionTable<Connection extends ListedConnection> {
     if (this.#connections.size === 0) this.#emptied();
   }
 
+  /** Each connection ends once what it has under way is answered. */
+  finish(): void {
+    for (const connection of this.#connections) connection.finish();
+  }
+
   /** The port takes nobody any more; answers under way have graceMs. Idempotent. */
   async stop(graceMs: number): Promise<void> {
     const emptied = new Promise<void>((resolve) => {
       this.#emptied = resolve;
     });
-    for (const connection of this.#connections) connection.finish();
+    this.finish();
     // No timer without a grace: those of a node that a test has killed never fire.
     if (this.#connections.size > 0 && graceMs > 0) {
       const timer = this.#world.setTimer(graceMs, this.#emptied);

@@ -334,7 +334,7 @@ test("a full disk holds its node back only where no metadata fits, and another o
     void leader.broker.topics.create({ name });
     await cluster.world.run(20_000);
     return cluster.nodes
-      .filter(({ broker }) => broker.cluster.isHeldByDisk())
+      .filter(({ broker }) => broker.cluster.mayFallBehind())
       .map((one) => one.nodeId);
   };
   await fill(cluster, [followers[0]]);

@@ -1,41 +1,79 @@
-// The door of a node whose disk has failed, so that it hears of no more changes. In virtual time.
+// The doors of a node whose disk has failed, so that it hears of no more changes.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { connect, createServer } from "node:net";
 import { createDoor } from "./web-door.ts";
 // Loading this takes real time, in which virtual time would run on.
 import "../../edge/server/compat/upstash/api.ts";
+import { refuse } from "../../src/errors.ts";
+import { DiskHold } from "../../src/security/disk-hold.ts";
+import { Security } from "../../src/security/security.ts";
+import { startCluster } from "../../src/testing/index.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { must } from "../broker/harness.ts";
+import { until } from "../world/real-time.ts";
 
-test("no key is placed by the count of partitions that the node last knew", async () => {
+test("HTTP is served until the node has missed a change, and tails end then", async () => {
   const cluster = await BrokerCluster.of(3);
   const { world } = cluster;
   const { topics } = cluster.broker(1);
   must(await cluster.until(topics.create({ name: "t", replicas: [[1, 2, 3]] })));
   await world.run(1_000);
-  cluster.node(2).store.disk.failNext("append", "storage_failed");
-  must(await cluster.until(topics.addPartitions("t", 2, { replicas: [[1, 3]] })));
-  await world.run(5_000);
-  const writes = async (nodeId: number, record: object) => {
-    const { broker, slabs } = cluster.node(nodeId);
-    const door = createDoor({ broker, slabs, world });
-    const post = async (path: string, type: string, body: object) => {
-      const headers = { "content-type": `application/${type}` };
-      const init = { method: "POST", headers, body: JSON.stringify(body) };
-      const answer = await cluster.until(door.fetch(new Request(`http://localhost${path}`, init)));
-      const text = await cluster.until(answer.text());
-      return answer.ok ? Number(/"partition":(\d+)/.exec(text)?.[1]) : answer.status;
-    };
-    return [
-      await post("/v1/topics/t/records", "json", { records: [record] }),
-      await post("/v1/topics/t/records", "x-ndjson", record),
-      await post("/v1/transactions", "json", { records: [{ topic: "t", ...record }] }),
-      await post("/compat/upstash/produce/t", "json", record),
-    ];
+  const { broker, slabs, store } = cluster.node(2);
+  const security = new Security({ world });
+  security.heed(new DiskHold(world, broker.cluster));
+  const door = createDoor({ broker, slabs, world, options: { security } });
+  const ask = (path: string, body?: object) => {
+    const headers = { "content-type": "application/json" };
+    const init = body && { method: "POST", headers, body: JSON.stringify(body) };
+    return cluster.until(door.fetch(new Request(`http://localhost${path}`, init)));
   };
-  const keyed = { key: "d", value: "v" };
-  expect(await writes(1, keyed)).toEqual([1, 1, 1, 1]);
-  expect(await writes(2, keyed)).toEqual([503, 503, 503, 503]);
-  expect(await writes(2, { value: "v" })).toEqual([0, 0, 0, 0]);
-  expect(await writes(2, { ...keyed, partition: 0 })).toEqual([0, 0, 0, 0]);
+  const record = { key: "d", value: "v" };
+  const statuses = async () => [
+    (await ask("/v1/topics/t/records", { records: [record] })).status,
+    (await ask("/compat/upstash/produce/t", record)).status,
+    (await ask("/v1/topics/t/records")).status,
+    (await ask("/metrics")).status,
+  ];
+  const tail = (await ask("/v1/topics/t/tail")).text();
+  store.disk.failNext("append", "storage_failed");
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  await world.run(20_000);
+  expect(broker.cluster.mayFallBehind()).toBe(true);
+  expect(await statuses()).toEqual([200, 200, 200, 200]);
+
+  must(await cluster.until(topics.addPartitions("t", 2, { replicas: [[1, 3]] })));
+  await world.run(4_100);
+  expect(await statuses()).toEqual([503, 503, 503, 200]);
+  expect(await cluster.until(tail)).toContain("shutting_down");
+
+  // What it knows is no newer for the loss of the majority.
+  cluster.network.isolate(3);
+  await world.run(20_000);
+  expect(await statuses()).toEqual([503, 503, 503, 200]);
+}, 30_000);
+
+test("the Kafka port is closed while the node is behind, and opens again once it is free", async () => {
+  await using cluster = await startCluster();
+  const node = cluster.node(2);
+  const port = Number(node.kafka.split(":")[1]);
+  const takesCallers = () =>
+    new Promise<boolean>((resolve) => {
+      const socket = connect(port, "127.0.0.1").once("error", () => resolve(false));
+      socket.once("connect", () => resolve(socket.destroy().destroyed));
+    });
+  const open = connect(port, "127.0.0.1").resume();
+  const { broker, security } = node.running!;
+  const behind = spyOn(broker.cluster, "mayFallBehind").mockReturnValue(true);
+  const catchUp = spyOn(broker.cluster, "catchUp");
+  catchUp.mockResolvedValue(refuse("request_timed_out", "Its disk takes no changes"));
+  await until(() => open.destroyed, "the end of an open connection");
+  expect(await takesCallers()).toBe(false);
+
+  const squatter = createServer().listen(port, "127.0.0.1");
+  behind.mockRestore();
+  catchUp.mockRestore();
+  await until(() => security.held === null, "the node to catch up");
+  await new Promise((resolve) => squatter.close(resolve));
+  await until(takesCallers, "the port");
 }, 30_000);

@@ -4,11 +4,10 @@ import { describe, expect, spyOn, test } from "bun:test";
 import { askEveryCoordinator } from "../../src/broker/coordinators.ts";
 import type { LocalBroker } from "../../src/broker/local-broker.ts";
 import { Addresses, type Ways } from "../../src/kafka/addresses.ts";
-import { ConnectionEnd, type Call } from "../../src/kafka/api.ts";
+import type { Call } from "../../src/kafka/api.ts";
 import { Budget } from "../../src/kafka/budget.ts";
 import { Records } from "../../src/kafka/records.ts";
 import { Services } from "../../src/kafka/services.ts";
-import { noUuid } from "../../src/schema/field.ts";
 import { theNode } from "../../src/security/principals.ts";
 import { Security } from "../../src/security/security.ts";
 import { batchOf } from "../broker/batches.ts";
@@ -410,52 +409,3 @@ test("a node whose disk has failed names another one as the controller", async (
   await world.run(5_000);
   expect(await told()).toMatchObject([{ controllerId: 3 }, { controllerId: 3 }]);
 }, 30_000);
-
-test.each<[string, Ways]>([
-  ["node", { advertise: gateway }],
-  ["gateway", { gateway }],
-])(
-  "a %s whose disk has failed tells no old count of partitions, while others know better",
-  async (_, ways) => {
-    const { cluster, world, services } = await atFirstNode(ways);
-    const told = (topics: object[] | null, version = 12) =>
-      cluster.until(
-        ask(services, { name: "Metadata", version, request: { topics } }).then(
-          () => "answered",
-          (error: unknown) => (error instanceof ConnectionEnd ? "ended" : error),
-        ),
-      );
-    const named = [{ name: "t", topicId: noUuid }];
-    cluster.node(1).store.disk.failNext("append", "storage_failed");
-    void cluster.broker(2).topics.create({ name: "u" });
-    await world.run(5_000);
-    expect([await told(named), await told(null)]).toEqual(["ended", "ended"]);
-    const request = { topics: named, responsePartitionLimit: 9, cursor: null };
-    const described = ask(services, { name: "DescribeTopicPartitions", version: 0, request });
-    const failure = described.catch((error: unknown) => error);
-    expect(await cluster.until(failure)).toBeInstanceOf(ConnectionEnd);
-    expect(await told([])).toBe("gateway" in ways ? "ended" : "answered");
-    // kafkajs would come back to the same address for ever.
-    expect(await told(named, 6)).toBe("gateway" in ways ? "ended" : "answered");
-    cluster.network.isolate(2);
-    await world.run(10_000);
-    expect(await told([])).toBe("answered");
-    expect(await told(named)).toBe("answered");
-  },
-  30_000,
-);
-
-test.each([0, 1])(
-  "a node whose disk has failed sends away who asks for a coordinator that it cannot learn of (key type %d)",
-  async (keyType) => {
-    const { cluster, world, services } = await atFirstNode({ advertise: gateway });
-    cluster.node(1).store.disk.failNext("append", "storage_failed");
-    void cluster.broker(2).topics.create({ name: "u" });
-    await world.run(5_000);
-    const request = { key: "g", keyType };
-    const asking = ask(services, { name: "FindCoordinator", version: 2, request });
-    const told = await cluster.until(asking.catch((error: unknown) => error));
-    expect(told).toBeInstanceOf(ConnectionEnd);
-  },
-  30_000,
-);

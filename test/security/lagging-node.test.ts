@@ -66,10 +66,10 @@ test.each([
   const { controller } = cluster.node(1).broker;
   must(await cluster.until(controller.submit({ kind: "changeSecurity", changes: [] })));
   await world.run(5_000);
-  expect(security.unavailable(anonymous)).toBeNull();
+  expect(security.unavailable(anonymous) !== null).toBe(fate === "has failed");
   if (fate === "hangs behind a cut") cluster.network.isolate(3);
   await world.run(25_000);
-  expect(security.unavailable(anonymous)?.code === "security_metadata_stale").toBe(refuses);
+  expect(security.unavailable(anonymous)?.code === "shutting_down").toBe(refuses);
   const admin = callerOf({ ...theNode, principal: "User:admin" }, "");
   expect(security.allows(admin, "alter", theCluster)).toBe(!refuses);
   expect(security.allows(admin, "describe", theCluster)).toBe(true);

@@ -5,7 +5,7 @@ import { api, ConnectionEnd } from "../api.ts";
 import { theCluster } from "../../authorize.ts";
 import { authorizedOperations } from "../authorized-operations.ts";
 import { distinct } from "../request-lists.ts";
-import { describeTopic, endIfHeldByDisk, visibleTopics } from "../topic-metadata.ts";
+import { describeTopic, visibleTopics } from "../topic-metadata.ts";
 import { array, bool, int16, int32, list, string, uuid } from "../../schema/field.ts";
 import { mayBeKafkajs } from "../kafkajs.ts";
 
@@ -56,9 +56,6 @@ export const metadata = api({
     const { topics, allowAutoTopicCreation, includeTopicAuthorizedOperations } = request;
     const { broker, addresses } = call.services;
     const isAll = topics === null || (call.version === 0 && topics.length === 0);
-    // Who asks for no topic learns where the others are. kafkajs leaves its first address only if it cannot connect there.
-    const asksElsewhere = (isAll || topics.length > 0) && !mayBeKafkajs(call);
-    if (asksElsewhere || addresses.isGateway) endIfHeldByDisk(call);
     const asked = isAll
       ? (await visibleTopics(call)).map((name) => ({ name, topicId: noUuid }))
       : await distinct(

@@ -1,10 +1,8 @@
 // Which node coordinates a group, or a transactional id.
 
-import { offsetsTopic, transactionsTopic } from "../../broker/coordinators.ts";
 import { codes } from "../../errors.ts";
 import { api, ConnectionEnd, type Call } from "../api.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
-import { endIfHeldByDisk } from "../topic-metadata.ts";
 import { array, int16, int32, int8, list, string } from "../../schema/field.ts";
 
 export const findCoordinator = api({
@@ -46,16 +44,10 @@ export const findCoordinator = api({
 
 /** By the request's key type. */
 const kinds = [
-  {
-    type: "group",
-    verbs: "groups",
-    topic: offsetsTopic,
-    denied: errorCodes.groupAuthorizationFailed,
-  },
+  { type: "group", verbs: "groups", denied: errorCodes.groupAuthorizationFailed },
   {
     type: "transactional_id",
     verbs: "transactions",
-    topic: transactionsTopic,
     denied: errorCodes.transactionalIdAuthorizationFailed,
   },
 ] as const;
@@ -67,12 +59,10 @@ async function find(key: string, keyType: number, call: Call) {
   };
   if (keyType !== 0 && keyType !== 1)
     return refused(errorCodes.invalidRequest, "Only groups and transactions have coordinators");
-  const { type, verbs, topic, denied } = kinds[keyType];
+  const { type, verbs, denied } = kinds[keyType];
   if (!call.may("describe", { type, name: key }))
     return refused(denied, `Not authorized for ${key}`);
   const { services, reachedAt } = call;
-  // It would never see that topic made, and at an error clients ask the same node again.
-  if (services.broker.topics.named(topic) === null) endIfHeldByDisk(call);
   const found = await services.broker[verbs].coordinatorOf(key);
   if (!found.ok) {
     // The one error of this request after which every client tries again.

@@ -1,6 +1,6 @@
 // Topics with their partitions, page by page.
 
-import { describeTopic, endIfHeldByDisk, visibleTopics } from "../topic-metadata.ts";
+import { describeTopic, visibleTopics } from "../topic-metadata.ts";
 import { api } from "../api.ts";
 import { distinct } from "../request-lists.ts";
 import { stepsPerCall } from "../budget.ts";
@@ -55,7 +55,6 @@ export const describeTopicPartitions = api({
     ),
   },
   handle: async ({ topics, responsePartitionLimit, cursor }, call) => {
-    endIfHeldByDisk(call);
     const names =
       topics.length === 0
         ? await visibleTopics(call)
