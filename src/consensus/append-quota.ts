@@ -2,8 +2,9 @@
 //
 // Promise: decided before an append has any effect. Bytes are counted from admit() until leave(), so that what waits
 // in partitions and what waits in the journal is one sum under one limit (limits.journalQueueBytesMax); one request
-// always fits into an empty queue. Left to others: log-start, configuration and state rows, which go on when the disk
-// is nearly full so that retention can free it.
+// always fits into an empty queue. What waits for a replica to get ready has a quota of its own (partition.ts).
+// Left to others: log-start, configuration and state rows, which go on when the disk is nearly full
+// so that retention can free it.
 
 import { refuse, type Refusal } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
@@ -27,11 +28,11 @@ export class AppendQuota {
   }
 
   /** Null: admitted, and counted until leave(bytes). Cost: O(1). */
-  admit(bytes: number): Refusal | null {
+  admit(bytes: number, bytesMax: number = limits.journalQueueBytesMax): Refusal | null {
     if (this.#closed) return refuse("shutting_down", "Cannot append: the node is stopping");
     const total = this.#bytes + bytes;
-    if (this.#bytes > 0 && total > limits.journalQueueBytesMax) {
-      const detail = `Cannot append ${bytes} bytes: ${this.#bytes} wait for the disk, at most ${limits.journalQueueBytesMax} may`;
+    if (this.#bytes > 0 && total > bytesMax) {
+      const detail = `Cannot append ${bytes} bytes: ${this.#bytes} wait for the disk, at most ${bytesMax} may`;
       return refuse("overloaded", detail, { retryAfterMs: overloadedRetryMs });
     }
     const refusal = this.#storage();

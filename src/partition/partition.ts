@@ -522,10 +522,11 @@ export class Partition {
     request: AppendRequest,
     answer: (outcome: AppendOutcome) => void,
   ): Promise<void> {
-    // The first is always taken, for it wakes the replica.
-    const bytes = request.isOwn === true || this.#waiting === 0 ? 0 : request.batch.bytes.length;
+    const bytes = request.isOwn === true ? 0 : request.batch.bytes.length;
+    // The first wakes the replica, so it gets room that the crowd at a stuck one cannot take.
+    const bytesMax = (bytes === 0 || this.#waiting === 0 ? 2 : 1) * limits.journalQueueBytesMax;
     // An election would wait for room on a full disk; who wants to append hears of it now.
-    const noRoom = this.replica.admit(0) ?? this.#unready.admit(bytes);
+    const noRoom = this.replica.admit(0) ?? this.#unready.admit(bytes, bytesMax);
     if (noRoom !== null) return this.#appender.turnAway(request, noRoom, answer);
     request.batch.retain();
     this.#waiting += 1;

@@ -49,3 +49,18 @@ test("what waits for a replica that never gets ready keeps no other partition fr
     expect(await world.until(outcome)).toMatchObject({ ok: true, baseOffset: offset });
   }
 });
+
+test("what waits is bounded however many replicas never get ready", async () => {
+  const { host, journal, world } = new Bench();
+  const parts = { host, journal, slabs, unready: new AppendQuota(journal) };
+  const batch = batchOf({ values: ["x".repeat(1_000_000)] });
+  let held = 0;
+  for (let n = 0; n < 500; n += 1) {
+    const stuck = createPartition({ ...parts, logId: `s/${n}` });
+    spyOn(stuck.replica, "lead").mockReturnValue(new Promise(() => undefined));
+    held += 1;
+    stuck.submit({ batch, acks: "all" }, () => (held -= 1));
+  }
+  await world.run(0);
+  expect(held).toBe(134);
+});
