@@ -109,8 +109,8 @@ export class Reconciler {
   /** Logs to look at. */
   readonly #waiting = new Set<string>();
   readonly #busy = new Set<string>();
-  /** Since when a moving log has been seen without a leader, monotonic ms. */
-  readonly #leaderless = new Map<string, number>();
+  /** Since when a move, as it is now, has been seen without a leader, monotonic ms. */
+  readonly #leaderless = new WeakMap<Reassignment, number>();
   /** Logs whose replica here has damaged rows: opened once, to see whether it takes part. */
   readonly #suspects = new Set<string>();
   /** Replicas to be replaced, here and on other nodes, by log id. */
@@ -490,21 +490,19 @@ export class Reconciler {
   async #wakeWhenDue(logId: string): Promise<void> {
     const { host, logs, nodeId, world } = this.#parts;
     const moving = this.#moving(logId);
+    if (moving === null || moving.move.settled) return;
+    const { topic, partition, move } = moving;
     const leaderId = host.replica(logId)?.role.leaderId ?? 0;
     // A replica that was alone names itself, and may even lead, but gets ready only on first use.
     const known = leaderId !== 0 && leaderId !== nodeId;
-    if (moving === null || moving.move.settled || known) {
-      this.#leaderless.delete(logId);
-      return;
-    }
-    const { topic, partition, move } = moving;
+    if (known) return void this.#leaderless.delete(move);
     const replicas = withLeaving(topic, partition);
     const rank = replicas.findIndex((replica) => replica.nodeId === nodeId);
     const elder =
       logs.incarnationOf(logId) !== null || move.initial.some((one) => one.nodeId === nodeId);
     if (rank < 0 || !elder) return;
-    const since = this.#leaderless.get(logId) ?? world.monotonic();
-    this.#leaderless.set(logId, since);
+    const since = this.#leaderless.get(move) ?? world.monotonic();
+    this.#leaderless.set(move, since);
     // Replicas that the log began with come first: those added later wait to be told who the voters are.
     const elders = replicas.filter((r) => move.initial.some((one) => one.nodeId === r.nodeId));
     const turn = Math.max(
