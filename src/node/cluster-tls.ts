@@ -36,6 +36,8 @@ export interface ClusterTlsNeeds {
 /** This node among the others. */
 export interface Member {
   readonly nodeId: number;
+  /** The time by which certificates and invitations are judged; left out: the machine's. */
+  now?(): number;
   peers(): readonly Peer[];
   /** Asks at that peer port, as this member. */
   ask(peer: Peer, question: { readonly certify: CertificateRequest }): Promise<unknown>;
@@ -52,8 +54,6 @@ export class ClusterTls implements PeerTls {
   ca: string;
   cert = "";
   key = "";
-  /** The machine's clock from open() on, until the node puts here the time that it agrees on with the others. */
-  now = (): number => this.#needs.world.now();
   readonly #needs: ClusterTlsNeeds;
   readonly #folder: string;
   #authorityKey: string | null = null;
@@ -87,7 +87,6 @@ export class ClusterTls implements PeerTls {
   /** The caller holds the folder's lock. Rejects with Fault when the node has no certificate and gets none. */
   async open(member: Member): Promise<void> {
     this.#member = member;
-    this.now = () => this.#needs.world.now();
     this.#checkedAt = -Infinity;
     mkdirSync(this.#folder, { recursive: true });
     if (this.ca === "") await this.#makeAuthority(member);
@@ -110,11 +109,11 @@ export class ClusterTls implements PeerTls {
 
   /** null: the secret of that invitation lets a node join. */
   checkInvitation(state: ClusterState, secret: string): Refusal | null {
-    return invitationRefusal(state, secret, this.now());
+    return invitationRefusal(state, secret, this.#now());
   }
 
   isIssuedTo(nodeId: number, certificate: string): boolean {
-    const leaf = trustedLeaf(certificate, this.ca, this.now());
+    const leaf = trustedLeaf(certificate, this.ca, this.#now());
     return typeof leaf !== "string" && leaf.subject === nodeSubject(nodeId);
   }
 
@@ -125,7 +124,7 @@ export class ClusterTls implements PeerTls {
     const { issue } = await import("../tls/x509.ts");
     return {
       ok: true,
-      cert: await issue({ cert: this.ca, key }, request, this.now()),
+      cert: await issue({ cert: this.ca, key }, request, this.#now()),
     };
   }
 
@@ -175,6 +174,10 @@ export class ClusterTls implements PeerTls {
     });
   }
 
+  #now(): number {
+    return this.#member?.now?.() ?? this.#needs.world.now();
+  }
+
   /** A damaged file counts as missing: both can be had again. */
   #load(): void {
     this.keepAuthorityKey(readOrNull(join(this.#folder, "ca.key")) ?? "");
@@ -185,14 +188,14 @@ export class ClusterTls implements PeerTls {
 
   /** The hour is the clock's, in either direction: what a wrong clock has issued must go as soon as it is set. */
   async #watch(member: Member): Promise<void> {
-    if (Math.abs(this.now() - this.#checkedAt) >= checkMs) await this.#check(member);
+    if (Math.abs(this.#now() - this.#checkedAt) >= checkMs) await this.#check(member);
     if (this.#member === member)
       this.#timer = this.#needs.world.setTimer(lookMs, () => void this.#watch(member));
   }
 
   async #check(member: Member): Promise<void> {
     const { log, names } = this.#needs;
-    const [now, { from, to }] = [this.now(), validityOf(this.cert)];
+    const [now, { from, to }] = [this.#now(), validityOf(this.cert)];
     try {
       if (now < from || to - now < renewalMs || !hasNames(this.cert, names))
         await this.#renew(member);

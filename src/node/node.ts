@@ -206,8 +206,7 @@ async function startOnce(
   const network = options.network ?? (peer && (await processNetwork(peer, { world, log })));
   const levels = new Levels(options.program);
   if ("dir" in storage) followFolder(storage.dir, levels);
-  const program = { version, levels: levels.range };
-  const needs = { world, log, ...program, network, ...placeIn(options), lost };
+  const needs = { world, log, version, levels: levels.range, network, ...placeIn(options), lost };
   const places = await placesToJoin(storage, needs);
   const slabs = createSlabPool({ freeBytesMax: cacheLimit(world, usualFreeBytesMax) });
   const opened = await openStorage(storage, slabs, world);
@@ -224,9 +223,10 @@ async function startOnce(
     const { identity: known, order } = takeOrder(opened.dir, settled.identity);
     membership = { ...settled, identity: known };
     const parts: Parts = { options, world, log, slabs, levels, opened, membership, key, order };
-    await openCertificates(parts, network);
+    let timed = parts;
+    await openCertificates(parts, network, () => timed.world.now());
     const core = await openCore(parts, network);
-    const timed = byAgreedTime(parts, core);
+    timed = { ...parts, world: withWallClock(world, () => core.host.clock.wall()) };
     const broker = await openBroker(timed, core, begun);
     if (notGiven !== null || core.loss.hasPassedOver)
       (await loadLoss()).tellUnknownLogs(parts, core.journal, broker);
@@ -269,24 +269,20 @@ async function startOnce(
   }
 }
 
-/** Clients, invitations and certificates go by the time that the nodes agree on. */
-function byAgreedTime(parts: Parts, { host }: Core): Parts {
-  const now = () => host.clock.wall();
-  if (parts.options.clusterTls) parts.options.clusterTls.now = now;
-  return { ...parts, world: withWallClock(parts.world, now) };
-}
-
 async function keyOf(options: NodeOptions, { dir }: Opened): Promise<NodeKey | null> {
   const hasPeerPort = (options.peer ?? null) !== null && options.network === undefined;
   if (!hasPeerPort && (options.auth?.mode ?? "off") === "off") return null;
   return (await import("./key-file.ts")).openNodeKey(dir, options.log ?? silentLog);
 }
 
+/** `now`: invitations and certificates go by the time that the nodes agree on, as clients do, once there is one. */
 async function openCertificates(
   { options, opened: { dir }, membership, key }: Parts,
   network: PeerNetwork | null,
+  now: () => number,
 ): Promise<void> {
   await options.clusterTls?.open({
+    now,
     nodeId: membership.identity.nodeId,
     peers: () => (dir === null ? [] : peek({ dir }).peers),
     ask: async (peer, question) => await network?.join(peer, question, key),
