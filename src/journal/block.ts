@@ -15,6 +15,7 @@
 import { assert } from "../assert.ts";
 import { putInt32, uint32At } from "../bytes/big-endian.ts";
 import { crc32c } from "../bytes/crc32c.ts";
+import { grown } from "../bytes/grown.ts";
 import { privateSlice } from "../bytes/slab-pool.ts";
 import { VarintReader, writeVarlong } from "../bytes/varint.ts";
 import { joinBytes } from "../bytes/join.ts";
@@ -79,8 +80,7 @@ export class BlockBuilder {
   /** Where the batch of the next entry goes; the caller fills it before add(). */
   room(batchBytes: number): Uint8Array {
     const wanted = this.#batchBytes + batchBytes;
-    if (wanted > this.#batches.length)
-      this.#batches = grown(this.#batches, this.#batchBytes, wanted);
+    this.#batches = grown(this.#batches, wanted);
     return this.#batches.subarray(this.#batchBytes, wanted);
   }
 
@@ -110,9 +110,7 @@ export class BlockBuilder {
     const { kind, meta, maxTimestamp, time } = head;
     const { batchBytes } = before;
     const wanted = this.#headBytes + headBytesMax + (meta?.length ?? 0);
-    if (wanted > this.#entries.length)
-      this.#entries = grown(this.#entries, this.#headBytes, wanted);
-    const to = this.#entries;
+    const to = (this.#entries = grown(this.#entries, wanted));
     let at = this.#headBytes;
     to[at++] =
       kind |
@@ -216,12 +214,6 @@ export function blocksWithin(block: Block, range: Pick<Run, "firstIndex" | "last
   if (block.lastIndex < firstIndex || block.firstIndex > lastIndex) return [];
   const entries = [...entriesOf(block)];
   return blocksOfEntries(entries.filter(({ index }) => index >= firstIndex && index <= lastIndex));
-}
-
-function grown(bytes: Uint8Array, used: number, wanted: number): Uint8Array<ArrayBuffer> {
-  const larger = new Uint8Array(Math.max(2 * bytes.length, wanted));
-  larger.set(bytes.subarray(0, used));
-  return larger;
 }
 
 export const entriesIn = (blocks: readonly Block[]): LogEntry[] =>

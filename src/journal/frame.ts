@@ -16,6 +16,7 @@
 
 import { assert } from "../assert.ts";
 import { crc32c } from "../bytes/crc32c.ts";
+import { grown } from "../bytes/grown.ts";
 import { VarintReader, writeVarlong } from "../bytes/varint.ts";
 import { logIndex, offset, term } from "../quantities.ts";
 import {
@@ -111,7 +112,7 @@ export function encodeFrame(
     batchBytes += row.batch.bytes.length;
   }
   const headsBytes = alignUp(end, copyAlignment);
-  reserve(headsBytes);
+  scratch = grown(scratch, headsBytes);
   scratch.fill(0, end, headsBytes);
   const a = scratch.slice(0, headsBytes);
   const bodyBytes = alignUp(batchBytes, copyAlignment) + (at.apart === true ? frameAlignment : 0);
@@ -129,16 +130,9 @@ const zeros = (bytes: number): Uint8Array[] => (bytes === 0 ? [] : [zeroBytes.su
 export const alignUp = (bytes: number, alignment: number): number =>
   Math.ceil(bytes / alignment) * alignment;
 
-function reserve(bytes: number): void {
-  if (bytes <= scratch.length) return;
-  const larger = new Uint8Array(bytes * 2);
-  larger.set(scratch);
-  scratch = larger;
-}
-
 function putHead(start: number, log: number, row: Row): number {
   const { meta } = row;
-  reserve(start + headBytesMax + (meta?.length ?? 0));
+  scratch = grown(scratch, start + headBytesMax + (meta?.length ?? 0));
   let at = writeVarlong(scratch, start, log);
   at = writeVarlong(scratch, at, row.kind);
   at = writeVarlong(scratch, at, row.index);

@@ -3,6 +3,7 @@
 // Promise: what disk.ts says, but for a power cut; the same object may be opened again. Left to others: faults, which the
 // tests' simulated disk adds.
 
+import { grown } from "../bytes/grown.ts";
 import { bytesOf, type Append, type Disk, type FoundFile } from "./disk.ts";
 
 export class MemoryDisk implements Disk {
@@ -52,20 +53,13 @@ export class MemoryFile {
 
   write(position: number, pieces: readonly Uint8Array[]): void {
     const end = position + pieces.reduce((sum, piece) => sum + piece.length, 0);
-    this.#reserve(end);
+    this.#bytes = grown(this.#bytes, end);
     let at = position;
     for (const piece of pieces) {
       this.#bytes.set(piece, at);
       at += piece.length;
     }
     this.length = Math.max(this.length, end);
-  }
-
-  #reserve(bytes: number): void {
-    if (bytes <= this.#bytes.length) return;
-    const larger = new Uint8Array(Math.max(bytes, this.#bytes.length * 2));
-    larger.set(this.#bytes);
-    this.#bytes = larger;
   }
 
   /** A copy, fewer bytes at the end. */

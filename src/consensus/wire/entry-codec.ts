@@ -16,6 +16,7 @@ import type {
   Transition,
 } from "../../../raft/types.ts";
 import { assert } from "../../assert.ts";
+import { grown } from "../../bytes/grown.ts";
 import type { SlabPool } from "../../bytes/slab.ts";
 import { VarintReader, writeVarlong } from "../../bytes/varint.ts";
 import type { EntryKind } from "../../journal/journal.ts";
@@ -100,7 +101,8 @@ function writeEntry(
 ): void {
   const { change } = entry;
   const { kind, offsetCount, time, maxTimestamp, meta, batch } = data;
-  reserve(entryBytesMax + (meta?.length ?? 0) + (change?.steps.length ?? 0) * stepBytesMax);
+  const bytesMax = entryBytesMax + (meta?.length ?? 0) + (change?.steps.length ?? 0) * stepBytesMax;
+  scratch = grown(scratch, end + bytesMax);
   let flags: number = kind;
   if (entry.type === "confChange") flags |= flag.configuration;
   if (change !== null) flags |= flag.change;
@@ -134,13 +136,6 @@ function writeMeta(meta: Uint8Array): void {
 
 function put(value: number): void {
   end = writeVarlong(scratch, end, value);
-}
-
-function reserve(bytes: number): void {
-  if (scratch.length - end >= bytes) return;
-  const larger = new Uint8Array(Math.max(2 * scratch.length, end + bytes));
-  larger.set(scratch.subarray(0, end));
-  scratch = larger;
 }
 
 /** Columns first, batches behind them. */

@@ -6,6 +6,8 @@
 // Promise: keys are compared whole, so two keys are never taken for one; Kafka compares their MD5. Memory grows with the
 // keys and is bounded. Left to others: what follows when it is full (clean-pass.ts).
 
+import { grown } from "../../bytes/grown.ts";
+
 /** Two slots of 12 bytes, each with an offset. */
 const bytesPerKey = 40;
 const columns = 3;
@@ -83,11 +85,7 @@ export class OffsetMap {
   #store(key: Uint8Array): number {
     const at = this.#keyBytes;
     this.#keyBytes += key.length;
-    if (this.#keyBytes > this.#keys.length) {
-      const keys = new Uint8Array(2 * this.#keyBytes);
-      keys.set(this.#keys);
-      this.#keys = keys;
-    }
+    this.#keys = grown(this.#keys, this.#keyBytes);
     this.#keys.set(key, at);
     return at;
   }
