@@ -3,6 +3,7 @@
 // Promise: a request whose fate is unknown is sent again only where that changes nothing. Left to others: what is decided
 // (src/transactions), markers (transaction-markers.ts).
 
+import { refuseMirrored } from "../cluster/topic-owner.ts";
 import { refuse, type Done, type Refusal } from "../errors.ts";
 import type { Levels } from "../levels.ts";
 import type { Ruling } from "../partition/aborted-transactions.ts";
@@ -160,6 +161,9 @@ async function topicsOf(
     const own = [...new Set(places.map(({ partition }) => partition))];
     const unknown = own.find((partition) => topic?.has(partition) !== true);
     if (unknown !== undefined) return unknownPartition(name, unknown);
+    // A copy is sealed only with its first records: before, the abort's marker would take the offset of one.
+    const mirrored = refuseMirrored(topic!.state, "write to");
+    if (mirrored !== null) return mirrored;
     found.push({ topic: name, topicId: topic!.view.topicId, partitions: own });
   }
   if (groupId === undefined) return found;

@@ -5,6 +5,7 @@
 // coordinator cannot be asked, a batch goes on unconfirmed: its partition refuses it, and so knows to refuse those behind it too
 // (partition/refused-batches.ts). Left to others: the order of batches (produce.ts).
 
+import { isMirrored } from "../cluster/topic-owner.ts";
 import { codes, refuse, type Refusal } from "../errors.ts";
 import { unconfirmed, type Verification } from "../partition/transaction-rules.ts";
 import { inspectBatch } from "../records/batch-layout.ts";
@@ -32,7 +33,8 @@ export function verifyProduce(
   for (const append of appends) {
     const header = inspectBatch(append.batch.bytes);
     const topic = topics.byName(append.topic);
-    const log = topic === null || topic.isInternal ? null : topic.log(append.partition);
+    if (topic === null || topic.isInternal || isMirrored(topic.state)) continue;
+    const log = topic.log(append.partition);
     if (!header.ok || !header.transactional || log === null) continue;
     const { producerId, producerEpoch } = header;
     producer ??= { producerId, producerEpoch };
