@@ -10,6 +10,8 @@ import { plural, tableLines } from "./format.ts";
 import { lineGroups } from "./lines.ts";
 import { configChanges } from "./topics.ts";
 
+type Leased = { readonly records: readonly object[] };
+
 interface Settled {
   readonly failed: readonly { readonly lease: string; readonly detail: string }[];
 }
@@ -20,7 +22,7 @@ const leaseAgainAfterMs = [250, 1_000, 2_000, 4_000];
 
 export const lease: Run = async (call) => {
   const { options, positionals, terminal } = call;
-  const { records } = await post<{ records: readonly object[] }>(call, "lease", {
+  const { records } = await askForLeases(call, {
     topics: positionals[1].split(","),
     maxRecords: options.leaseRecords ?? undefined,
     leaseMs: options.leaseFor ?? undefined,
@@ -48,11 +50,11 @@ export const nack: Run = (call) => {
 export const extend: Run = (call) =>
   settle(call, "extend", { leaseMs: call.options.leaseFor ?? undefined });
 
-export const groupConfigs: Run = async ({ options, positionals, terminal }) => {
+export const groupConfigs: Run = async (call) => {
+  const { options, terminal } = call;
   const body = configChanges(options);
   const change = Object.keys(body).length === 0 ? {} : ({ method: "PATCH", body } as const);
-  const path = `/v1/groups/${segment(positionals[0])}/configs`;
-  const { json } = await new Client(options).ask(path, change);
+  const { json } = await new Client(options).ask(pathOf(call, "configs"), change);
   const { items } = json as { items: readonly Record<"name" | "value" | "source", string>[] };
   const rows = items.map(({ name, value, source }) => [name, value || "-", source]);
   await terminal.out(`${options.json ? JSON.stringify(json) : tableLines(rows).join("\n")}\n`);
@@ -66,7 +68,8 @@ async function settle(call: Invocation, verb: string, how: object): Promise<numb
   for await (const some of leasesIn(call)) {
     count += some.length;
     const body = { leases: some, ...how };
-    for (const one of (await post<Settled>(call, verb, body)).failed) {
+    const { json } = await new Client(options).ask(pathOf(call, verb), { method: "POST", body });
+    for (const one of (json as Settled).failed) {
       failed.push(one);
       if (!options.json) terminal.say(`${one.lease}: ${one.detail}`);
     }
@@ -93,15 +96,17 @@ function leaseIn(line: string): string {
   throw new Failure(`This line names no lease: ${line.slice(0, 80)}`);
 }
 
-async function post<Answer>(call: Invocation, verb: string, body: object) {
-  const { options, positionals, terminal } = call;
-  const path = `/v1/groups/${segment(positionals[0])}/${verb}`;
-  const client = new Client(options);
-  // To settle twice could report as lost what the first try has done.
-  for (const ms of verb === "lease" ? leaseAgainAfterMs : []) {
+/** Only this is sent again: to settle twice could report as lost what the first try has done. */
+async function askForLeases(call: Invocation, body: object): Promise<Leased> {
+  const [client, path] = [new Client(call.options), pathOf(call, "lease")];
+  for (const ms of leaseAgainAfterMs) {
     const { status, json } = await client.ask(path, { method: "POST", body, accept: [503] });
-    if (status !== 503) return json as Answer;
-    await terminal.pause(ms);
+    if (status !== 503) return json as Leased;
+    await call.terminal.pause(ms);
   }
-  return (await client.ask(path, { method: "POST", body })).json as Answer;
+  return (await client.ask(path, { method: "POST", body })).json as Leased;
+}
+
+function pathOf({ positionals }: Invocation, verb: string): string {
+  return `/v1/groups/${segment(positionals[0])}/${verb}`;
 }

@@ -8,6 +8,7 @@ import { topicConfigByName } from "../cluster/topic-configs.ts";
 import { refuse } from "../errors.ts";
 import type { Call } from "./api.ts";
 import { controllerErrorCode, errorCodes } from "./errors.ts";
+import { markRepeated } from "./request-lists.ts";
 
 export const resourceType = { topic: 2, broker: 4, group: 32 } as const;
 
@@ -117,10 +118,10 @@ export async function alterEach<R extends Resource & { readonly configs: readonl
   { budget }: Call,
 ): Promise<(Resource & Outcome)[]> {
   const keyOf = (one: R): string => `${one.resourceType} ${one.resourceName}`;
-  const repeats = new Map<string, boolean>();
-  await budget.map(resources, (one) => repeats.set(keyOf(one), repeats.has(keyOf(one))));
+  const marked = await markRepeated(resources, keyOf, budget);
+  const repeats = new Set(marked.filter(({ isRepeated }) => isRepeated).map(keyOf));
   const answer = async (one: R) => {
-    const outcome = repeats.get(keyOf(one)) === true ? repeated : await alter(one);
+    const outcome = repeats.has(keyOf(one)) ? repeated : await alter(one);
     return { resourceType: one.resourceType, resourceName: one.resourceName, ...outcome };
   };
   return await budget.each(resources, answer, ({ configs }) => configs.length);

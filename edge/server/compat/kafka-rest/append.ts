@@ -92,9 +92,9 @@ export async function append(
 
 /** Without the records that are too large by themselves. */
 function fitting({ partition, records, places }: PartitionRecords, bytesMax: number) {
-  let end = 0;
+  const left = [...places];
   return batchesOf(records, bytesMax)
-    .map((own) => ({ partition, records: own, places: places.slice(end, (end += own.length)) }))
+    .map((own) => ({ partition, records: own, places: left.splice(0, own.length) }))
     .filter(({ records: own }) => own.length > 1 || batchBytes(own) <= bytesMax);
 }
 

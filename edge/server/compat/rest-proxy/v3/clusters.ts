@@ -42,11 +42,12 @@ async function clusterJson(http: RouteContext) {
 
 function listBrokers({ http }: RestCall) {
   const up = http.services.broker.cluster.nodes().filter(({ state }) => state === "up");
-  return list(http, "KafkaBroker", { data: up.map((node) => brokerJson(http, node)) });
+  const made = new Resources(http);
+  return list(http, "KafkaBroker", { data: up.map((node) => brokerJson(http, made, node)) });
 }
 
 function getBroker(call: RestCall) {
-  return call.http.json(200, brokerJson(call.http, brokerOf(call)));
+  return call.http.json(200, brokerJson(call.http, new Resources(call.http), brokerOf(call)));
 }
 
 /** That of the path. */
@@ -56,9 +57,8 @@ export function brokerOf({ http, params }: RestCall): Node {
   return found(node, `Broker ${params["broker"]}`);
 }
 
-function brokerJson(http: RouteContext, node: Node) {
+function brokerJson(http: RouteContext, made: Resources, node: Node) {
   const { nodeId, region } = node;
-  const made = new Resources(http);
   const address = kafkaAddressOf(http, node);
   return {
     ...made.head("KafkaBroker", "brokers", nodeId),
