@@ -4,7 +4,7 @@
 // behind them, and the next fetch goes on there. A record that cannot be decoded holds up nobody: it says why.
 // A schema that the caller may not see is as if the registry did not have it.
 
-import type { FetchResponse } from "../../src/broker/broker.ts";
+import { storedBytes, type FetchResponse } from "../../src/broker/broker.ts";
 import { Fault, refusalOf, type Refusal } from "../../src/errors.ts";
 import type { DecodedParts, RecordView } from "../../src/records/record-iterator.ts";
 import {
@@ -18,7 +18,6 @@ import { inRestProxyForm, type FoundSchema } from "../../src/registry/lookup.ts"
 import { subjectOf } from "../../src/registry/topic-schemas.ts";
 import { RecordReader, type DecodedPartition } from "./record-reader.ts";
 import type { Services } from "./services.ts";
-import { storedBytes } from "./filter-ahead.ts";
 import { endTurn, type RequestContext } from "./request-context.ts";
 import { isOwnSubject, resourceOf } from "./subject-rights.ts";
 
@@ -70,7 +69,7 @@ export async function decodeAhead(
   const share = Math.ceil(Math.min(maxRecords, decodedRecordsMax) / Math.max(1, filled));
   const stepAside = (): number => {
     endTurn(reading.context);
-    return storedBytes({ partitions });
+    return storedBytes(partitions);
   };
   try {
     const wanted = parts.flatMap((part, i) => (part.ok ? wantedIn(part, ranges[i], share) : []));

@@ -3,7 +3,7 @@
 // Promise: the thread is held for one term over one record, or for scanBytes, at a time. The filter that comes back
 // gives the same answers as the one that was given.
 
-import type { FetchResponse } from "../../src/broker/broker.ts";
+import { storedBytes, type FetchResponse } from "../../src/broker/broker.ts";
 import type { RecordFilter } from "./record-filter.ts";
 import { RecordReader } from "./record-reader.ts";
 import type { Services } from "./services.ts";
@@ -31,15 +31,15 @@ interface Scan {
 /** The filter, with its answers for these records known. The caller holds the bytes meanwhile. */
 export async function filterAhead(
   { steps, world }: Services,
-  fetched: Pick<FetchResponse, "partitions">,
+  partitions: FetchResponse["partitions"],
   { filter, address, ranges, maxBytes, maxRecords = Infinity, stepOptions }: Scan,
 ): Promise<(RecordFilter & { readonly passedBytes?: number }) | null> {
   if (filter === null) return null;
-  const isDecoded = fetched.partitions.some((part) => "decoded" in part);
-  if (!isDecoded && storedBytes(fetched) * filter.passes <= scanBytes) return filter;
+  const isDecoded = partitions.some((part) => "decoded" in part);
+  if (!isDecoded && storedBytes(partitions) * filter.passes <= scanBytes) return filter;
   const known = new Map<number, { readonly end: number; readonly wanted: Set<number> }>();
   let [began, passedBytes] = [world.monotonic(), 0];
-  for (const [i, part] of fetched.partitions.entries()) {
+  for (const [i, part] of partitions.entries()) {
     if (!part.ok) continue;
     const { offset, end = Infinity } = ranges[i];
     const [log, wanted] = [new RecordReader(part, offset), new Set<number>()];
@@ -66,11 +66,4 @@ export async function filterAhead(
     return one.offset < end ? wanted.has(one.offset) : filter.matches(one, partition);
   };
   return { ...filter, matches, passedBytes };
-}
-
-export function storedBytes({ partitions }: Pick<FetchResponse, "partitions">): number {
-  let bytes = 0;
-  for (const part of partitions)
-    if (part.ok) for (const batch of part.batches) bytes += batch.length;
-  return bytes;
 }

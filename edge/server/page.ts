@@ -6,6 +6,7 @@
 
 import {
   readEnd,
+  storedBytes,
   type FetchedPartition,
   type FetchRequest,
   type FetchResponse,
@@ -21,7 +22,7 @@ import type { RecordCursor } from "../../src/records/record-iterator.ts";
 import { rotate } from "../../src/rotation.ts";
 import { costs } from "../../src/sockets/turn-costs.ts";
 import type { Position } from "../../src/records/cursor.ts";
-import { filterAhead, storedBytes } from "./filter-ahead.ts";
+import { filterAhead } from "./filter-ahead.ts";
 import type { Read } from "./large-reads.ts";
 import { passedBytesOf, RecordReader, sessionOffset } from "./record-reader.ts";
 import { outOfRange } from "./positions.ts";
@@ -134,7 +135,7 @@ export async function readPage(services: Services, request: PageRequest): Promis
     if (context.turn === null) await services.pageBudget.take(address, costOf(fetched, request));
     const filter =
       request.filter &&
-      (await filterAhead(services, { partitions }, { ...request, address, ranges: rotated }));
+      (await filterAhead(services, partitions, { ...request, address, ranges: rotated }));
     const taken = takeFairly(
       readers,
       filter === null ? request : { ...request, filter },
@@ -144,7 +145,7 @@ export async function readPage(services: Services, request: PageRequest): Promis
     return {
       ok: true,
       ...taken,
-      scannedBytes: storedBytes(fetched),
+      scannedBytes: storedBytes(fetched.partitions),
       passedBytes: Math.max(passedBytesOf(readers), filter?.passedBytes ?? 0),
       parts: readers.map((reader) => partOf(reader, request.isolation)),
       historyAgeMs: fetched.historyAgeMs,
@@ -210,6 +211,10 @@ export async function withFetched<T>(
 /** `again`: it holds a turn or others wait for it, so it must not wait for records. */
 type Fetch = (again: boolean) => Promise<FetchResponse | Refusal>;
 
+function fetchOf({ broker }: Services, request: FetchRequest): Fetch {
+  return (again) => broker.records.fetch(again ? { ...request, maxWaitMs: 0 } : request);
+}
+
 interface Wanted {
   readonly fetch: Fetch;
   /** Stored bytes that it waits for. */
@@ -239,7 +244,8 @@ async function fetchSparingly(
         : keepInTurn(services, context, { fetch, first }),
     );
   // A large page goes out also where more was asked for: to wait would be to fetch it again, out of turn.
-  if ("ok" in found || storedBytes(found) >= Math.min(minBytes, stepBytesMin)) return found;
+  if ("ok" in found || storedBytes(found.partitions) >= Math.min(minBytes, stepBytesMin))
+    return found;
   // It may want to wait for records.
   found.release();
   endTurn(context);
@@ -264,7 +270,7 @@ async function keepInTurn(
   const { steps, pageTurns } = services;
   const { address } = context.request;
   const fetched = await first;
-  const bytes = "ok" in fetched ? 0 : storedBytes(fetched);
+  const bytes = "ok" in fetched ? 0 : storedBytes(fetched.partitions);
   if ("ok" in fetched || bytes <= stepBytesMin) return fetched;
   if (bytesBefore > 0 && bytes < largeBytesMin) context.turn?.weigh?.(bytesBefore + bytes);
   else {
@@ -291,15 +297,14 @@ export async function readInTurn<T>(
   let bytes = 0;
   const fetch: RecordVerbs["fetch"] = async (request) => {
     const { turn } = context;
-    const once: Fetch = (again) =>
-      services.broker.records.fetch(again ? { ...request, maxWaitMs: 0 } : request);
+    const once = fetchOf(services, request);
     // Else all of a crowd would stand in line with half a page, which nobody counts: a thousand took 900 MB.
     const goesOn = turn !== null && bytes > 0 && bytes < largeBytesMin;
     const fetched = await (goesOn
       ? keepInTurn(services, context, { fetch: once, first: once(false), bytesBefore: bytes })
       : fetchInTurn(services, context, { fetch: once, minBytes: request.minBytes }));
     if ("ok" in fetched) return fetched;
-    bytes = (context.turn === turn ? bytes : 0) + storedBytes(fetched);
+    bytes = (context.turn === turn ? bytes : 0) + storedBytes(fetched.partitions);
     if (context.turn !== null) return fetched;
     // One small append may wake thousands.
     const cost = costOf(fetched, { maxRecords: Infinity, filter: null });
@@ -323,14 +328,13 @@ export function recordsInTurn({ services, context }: RouteContext): Pick<RecordV
   return {
     async fetch(request) {
       const own = { ...context, turn: null };
-      const fetch: Fetch = (again) =>
-        services.broker.records.fetch(again ? { ...request, maxWaitMs: 0 } : request);
+      const fetch = fetchOf(services, request);
       const wanted = { fetch, minBytes: request.minBytes };
       const goesOn = held.size > 0;
       const fetching = goesOn ? fetch(false) : fetchInTurn(services, own, wanted);
       const fetched = await fetching.finally(() => endTurn(own));
-      if ("ok" in fetched || storedBytes(fetched) <= stepBytesMin) return fetched;
-      if (goesOn) await stepOfPage(services.steps, own, storedBytes(fetched));
+      if ("ok" in fetched || storedBytes(fetched.partitions) <= stepBytesMin) return fetched;
+      if (goesOn) await stepOfPage(services.steps, own, storedBytes(fetched.partitions));
       held.add(fetched);
       return { ...fetched, release: () => void (held.delete(fetched) && fetched.release()) };
     },

@@ -5,13 +5,13 @@
 // windows (backward-reader.ts).
 
 import { countWhile } from "../../src/binary-search.ts";
-import { readEnd, type TopicView } from "../../src/broker/broker.ts";
+import { readEnd, storedBytes, type TopicView } from "../../src/broker/broker.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { BackwardReader } from "./backward-reader.ts";
 import { CursorWriter } from "../../src/records/cursor.ts";
-import { filterAhead, storedBytes } from "./filter-ahead.ts";
+import { filterAhead } from "./filter-ahead.ts";
 import { partText, withFetched, type PageRoom } from "./page.ts";
 import { boundsOf, logStartBehind, outOfRange, parseTime } from "./positions.ts";
 import type { Start, StartQuery } from "./positions.ts";
@@ -139,7 +139,7 @@ async function readWindow(
     call,
     { view: request.view, position, fetchBytes },
     async (fetched) => {
-      call.charge("consumer_byte_rate", storedBytes({ partitions: [fetched] }));
+      call.charge("consumer_byte_rate", storedBytes([fetched]));
       // What it cannot give yet would be taken for a hole, and passed over.
       if (readEnd(fetched, call.isolation) < reader.position) return behind;
       const { address } = call.context.request;
@@ -151,10 +151,10 @@ async function readWindow(
       const part = parts[0] as DecodedPartition;
       const ranges = [{ ...range, offset: reader.startIn(part) }];
       const scan = { filter: request.filter, address, ranges, maxBytes: Infinity };
-      const filter = await filterAhead(call.services, { partitions: [part] }, scan);
+      const filter = await filterAhead(call.services, [part], scan);
       reader.seen = Math.max(reader.seen, sessionOffset(part, reader.position, call.isolation));
       reader.read(part, { as: request.as, filter });
-      return storedBytes({ partitions: parts });
+      return storedBytes(parts);
     },
   );
   if (typeof read === "number" || read.code !== "offset_out_of_range") return read;

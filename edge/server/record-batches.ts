@@ -9,13 +9,14 @@
 // Left to others: what a batch may hold (src/records), sequences and conditions (the partition).
 
 import type { HttpAnswer } from "../http/message.ts";
-import type {
-  Appended,
-  FetchedPartition,
-  PartitionAppend,
-  Produced,
-  ProduceRequest,
-  TopicView,
+import {
+  storedBytes,
+  type Appended,
+  type FetchedPartition,
+  type PartitionAppend,
+  type Produced,
+  type ProduceRequest,
+  type TopicView,
 } from "../../src/broker/broker.ts";
 import { visibleBatches } from "../../src/broker/visible-batches.ts";
 import { joinBytes } from "../../src/bytes/join.ts";
@@ -41,7 +42,6 @@ import { setReachedHeader } from "./reached.ts";
 import { setIdempotencyHeaders } from "./receipts.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
-import { storedBytes } from "./filter-ahead.ts";
 import { produce } from "./traces.ts";
 import { topicForWrite } from "./topic-for-write.ts";
 import { tellHistoryAge } from "./whole-topic.ts";
@@ -256,7 +256,7 @@ async function fetchBatches(
   });
   if ("ok" in fetched) return call.refuse(fetched);
   if (fetched.historyAgeMs !== undefined) tellHistoryAge(call, fetched.historyAgeMs);
-  call.charge("consumer_byte_rate", storedBytes(fetched));
+  call.charge("consumer_byte_rate", storedBytes(fetched.partitions));
   try {
     const lapsed = call.lapsed();
     if (lapsed !== null) return call.refuse(lapsed);

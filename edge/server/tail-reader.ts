@@ -199,7 +199,11 @@ export class TailReader {
         return { indexes, fetched: partitions, filter };
       }
       const found = { ...fetched, partitions, release: () => fetched.release() };
-      return { indexes, fetched: found, filter: await filterAhead(this.#services, found, scan) };
+      return {
+        indexes,
+        fetched: found,
+        filter: await filterAhead(this.#services, found.partitions, scan),
+      };
     } catch (thrown) {
       fetched.release();
       throw thrown;

@@ -42,7 +42,7 @@ import type { SchemaSettings } from "../cluster/topic-settings.ts";
 export { readEnd } from "../partition/append.ts";
 export type { Acks, Conditions, Idempotency, Isolation, ReadConsistency, Where };
 export type { ControllerStatus, LogStatus };
-export type * from "./fetch-request.ts";
+export * from "./fetch-request.ts";
 
 /** Where a config's value comes from, Kafka's words. */
 export type ConfigSource = "topic" | "broker" | "default";

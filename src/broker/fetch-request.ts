@@ -86,3 +86,10 @@ export interface FetchResponse {
   /** The caller is done with every batch's bytes. Called exactly once. */
   release(): void;
 }
+
+/** Of their batches. */
+export function storedBytes(partitions: FetchResponse["partitions"]): number {
+  let bytes = 0;
+  for (const one of partitions) if (one.ok) for (const { length } of one.batches) bytes += length;
+  return bytes;
+}

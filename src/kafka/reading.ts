@@ -3,7 +3,7 @@
 // Promise: the broker is asked about a few hundred partitions in a turn, however many the request names; only the first batch
 // of an answer may exceed its limits (KIP-74). Left to others: sessions and the answer's form (apis/01-fetch.ts).
 
-import type { FetchResponse } from "../broker/broker.ts";
+import { storedBytes, type FetchResponse } from "../broker/broker.ts";
 import { waitingBatchesMax } from "../broker/fetch.ts";
 import { ReadLimit } from "../broker/read-limit.ts";
 import { limits } from "../limits.ts";
@@ -34,7 +34,7 @@ const crowdedWaitMs = 500;
 export function readOrWait(asked: Asked, listed: Listing, call: Call): Promise<Fetched> {
   // Not awaited: a function that waits would keep the records that it has given up.
   return readPastEmpty(asked, call, (from) => readEnough(from, listed, call)).then((fetched) =>
-    "ok" in fetched || call.answerRoom.line.enter(call, bytesOf(fetched.partitions))
+    "ok" in fetched || call.answerRoom.line.enter(call, storedBytes(fetched.partitions))
       ? fetched
       : readInTurn({ ...asked, maxBytes: giveUp(fetched), maxWaitMs: 0 }, listed, call),
   );
@@ -44,7 +44,7 @@ export function readOrWait(asked: Asked, listed: Listing, call: Call): Promise<F
 function giveUp(fetched: FetchResponse): number {
   const [first] = fetched.partitions.flatMap((one) => (one.ok ? one.batches.slice(0, 1) : []));
   const bytes = Math.min(
-    bytesOf(fetched.partitions),
+    storedBytes(fetched.partitions),
     Math.max(first.length, limits.messageBytesMax),
   );
   fetched.release();
@@ -101,7 +101,7 @@ const waitedBytesMax = ({ maxBytes }: Asked): number => Math.min(maxBytes, limit
 
 /** An answer that lies unsent keeps its records, and without any it keeps nothing of the read. */
 export function releaseWhenSent(fetched: FetchResponse, call: Call): void {
-  if (bytesOf(fetched.partitions) === 0) fetched.release();
+  if (storedBytes(fetched.partitions) === 0) fetched.release();
   else call.onSent(() => fetched.release());
 }
 
@@ -112,7 +112,7 @@ async function readOrEnter(asked: Asked, listed: Listing, call: Call): Promise<F
     const maxBytes = Math.min(asked.maxBytes, room.bytesMax);
     const there = await read({ ...asked, maxBytes, maxWaitMs: 0 }, call);
     if ("ok" in there || asked.maxWaitMs <= 0 || call.signal.aborted) return there;
-    const recordBytes = bytesOf(there.partitions);
+    const recordBytes = storedBytes(there.partitions);
     const isEnough = recordBytes >= Math.min(asked.minBytes, maxBytes, waitedBytesMax(asked));
     if (isEnough || there.isCutShort || there.partitions.some(({ ok }) => !ok)) return there;
     const size = { partitions: Math.max(asked.positions.length, entriesOf(listed)), recordBytes };
@@ -132,10 +132,13 @@ function restOf(asked: Asked, seen: Partitions): Waiting["rest"] {
   const positions = asked.positions.map((position, at) => {
     const last = batches[at].at(-1);
     if (last === undefined) return position;
-    const maxBytes = Math.max(0, position.maxBytes - bytesOf([seen[at]]));
+    const maxBytes = Math.max(0, position.maxBytes - storedBytes([seen[at]]));
     return { ...position, offset: nextOffsetAt(last, 0), maxBytes };
   });
-  return { positions, minBytes: Math.min(asked.minBytes, waitedBytesMax(asked)) - bytesOf(seen) };
+  return {
+    positions,
+    minBytes: Math.min(asked.minBytes, waitedBytesMax(asked)) - storedBytes(seen),
+  };
 }
 
 function read(asked: Asked, call: Call): Promise<Fetched> {
@@ -155,12 +158,13 @@ async function readInPortions(asked: Asked, { budget, services }: Call): Promise
     if ("ok" in some) return some;
     // The broker grants each call a first batch of any size.
     const kept = some.partitions.map((one, at) => {
-      const isTooLarge = bytesOf([one]) > Math.max(0, Math.min(maxBytes, positions[at].maxBytes));
+      const isTooLarge =
+        storedBytes([one]) > Math.max(0, Math.min(maxBytes, positions[at].maxBytes));
       return bytes > 0 && isTooLarge ? { ...one, batches: [], aborted: undefined } : one;
     });
-    if (bytesOf(kept) === 0) some.release();
+    if (storedBytes(kept) === 0) some.release();
     else held.defer(() => some.release());
-    bytes += bytesOf(kept);
+    bytes += storedBytes(kept);
     partitions.push(...kept);
   }
   const all = held.move();
@@ -213,11 +217,4 @@ async function waitForAny(asked: Asked & { signal: AbortSignal }, call: Call): P
 
 function discard(fetched: Fetched | null): void {
   if (fetched !== null && !("ok" in fetched)) fetched.release();
-}
-
-/** Of their batches. */
-export function bytesOf(partitions: Partitions): number {
-  let bytes = 0;
-  for (const one of partitions) if (one.ok) for (const { length } of one.batches) bytes += length;
-  return bytes;
 }

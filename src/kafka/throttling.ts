@@ -3,13 +3,12 @@
 //
 // Left to others: the buckets (src/security/quotas.ts), the wait itself (connection.ts).
 
-import type { FetchResponse } from "../broker/broker.ts";
+import { storedBytes, type FetchResponse } from "../broker/broker.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import type { RateName } from "../security/quota-table.ts";
 import type { QuotaClient } from "../security/quotas.ts";
 import type { Call } from "./api.ts";
-import { bytesOf } from "./reading.ts";
 
 type Asked = Pick<Call, "api" | "version" | "clientId" | "caller" | "services">;
 
@@ -56,7 +55,7 @@ export function fetchBytesMax(call: Call): number {
 }
 
 export function chargeFetch({ partitions }: FetchResponse, call: Call): void {
-  if (!call.services.security.quotas.isEmpty) chargeFetchedBytes(bytesOf(partitions), call);
+  if (!call.services.security.quotas.isEmpty) chargeFetchedBytes(storedBytes(partitions), call);
 }
 
 export function chargeFetchedBytes(bytes: number, call: Call): void {
