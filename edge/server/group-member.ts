@@ -10,6 +10,7 @@ import { catchUpWith } from "../../src/broker/late-metadata.ts";
 import { ownerOf } from "../../src/authorize.ts";
 import { topicsToForbid } from "../../src/broker/forbidden-topics.ts";
 import type { AnswerOf, OfTopic, PartitionOffset, RequestOf } from "../../src/broker/groups.ts";
+import { unknownPartition } from "../../src/broker/unknown-names.ts";
 import { doubted, refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import {
@@ -481,8 +482,7 @@ async function faultInTopic(
   if ("ok" in all) return all;
   for (const [partition, next] of seen) {
     const bounds = all.find((one) => one.partition === partition);
-    if (bounds === undefined)
-      return refuse("unknown_topic_or_partition", `Topic ${topic} has no partition ${partition}`);
+    if (bounds === undefined) return unknownPartition(topic, partition);
     const { logStartOffset, highWatermark } = bounds;
     if (next <= highWatermark) continue;
     const detail = `Cannot commit offset ${next} for ${topic}-${partition}: its log ends at ${highWatermark}`;

@@ -7,6 +7,7 @@ import { catchUpWith } from "../../src/broker/late-metadata.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import type { PartitionBounds } from "../../src/broker/broker.ts";
 import type { OfTopic, PartitionOffset } from "../../src/broker/groups.ts";
+import { unknownPartition } from "../../src/broker/unknown-names.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import { GroupMember, offsetFault } from "./group-member.ts";
@@ -174,8 +175,7 @@ async function movesOf(
   const view = broker.topics.named(topic);
   if (view === null) return unknownTopic(call, topic);
   const beyond = partitions?.find((partition) => partition >= view.partitions);
-  if (beyond !== undefined)
-    return refuse("unknown_topic_or_partition", `Topic ${topic} has no partition ${beyond}`);
+  if (beyond !== undefined) return unknownPartition(topic, beyond);
   const bounds = await broker.records.currentBounds(topic, partitions ?? []);
   if ("ok" in bounds) return bounds;
   const stored = await offsetsOf(call, call.group, topic);

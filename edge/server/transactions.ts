@@ -168,10 +168,7 @@ async function offsetsOf(
     return { groupId: group, ...outsider, topics: given };
   }
   const member = await GroupMember.of(call, { token });
-  if ("ok" in member) return member;
-  const topics = given ?? member.positions;
-  const refusals = topics.map(({ topic: name }) => call.forbidden("read", { type: "topic", name }));
-  return refusals.find(Boolean) ?? member.commitRequest(topics);
+  return "ok" in member ? member : member.commitRequest(given ?? member.positions);
 }
 
 /** Tells what a plain write tells: faults by the record's index, a new topic, records that retention takes at once. */
