@@ -71,14 +71,8 @@ function refusalOf(turn: Turn, group: ClassicGroup, request: Join): Refusal | nu
 function joinNew(turn: Turn, group: ClassicGroup, request: Join, ticket: Ticket): void {
   const { instanceId, newMemberId, mustKnowId, sessionTimeoutMs } = request;
   const replaced = instanceId === null ? undefined : group.withInstance(instanceId);
-  if (replaced !== undefined) {
-    replaceMember(turn, group, { request, replaced }, ticket);
-    return;
-  }
-  if (instanceId !== null || !mustKnowId) {
-    addMember(turn, group, request, ticket);
-    return;
-  }
+  if (replaced !== undefined) return replaceMember(turn, group, { request, replaced }, ticket);
+  if (instanceId !== null || !mustKnowId) return addMember(turn, group, request, ticket);
   // Whoever never hears the answer joins under another id: this one must not wait for long.
   group.expected.add(newMemberId);
   turn.remind("session", group.groupId, newMemberId, sessionTimeoutMs);
@@ -111,16 +105,11 @@ function addMember(turn: Turn, group: ClassicGroup, request: Join, ticket: Ticke
 function joinAgain(turn: Turn, group: ClassicGroup, request: Join, ticket: Ticket): void {
   const { memberId, protocols, reason } = request;
   const member = memberOf(group, request);
-  if ("ok" in member) {
-    turn.answer(ticket, member);
-    return;
-  }
+  if ("ok" in member) return turn.answer(ticket, member);
   const isSame = hasSameProtocols(member.protocols, protocols);
   const wantsRebalance = group.phase === "Stable" && group.leader === memberId;
-  if (group.phase !== "PreparingRebalance" && isSame && !wantsRebalance) {
-    turn.answer(ticket, joinAnswer(group, member));
-    return;
-  }
+  if (group.phase !== "PreparingRebalance" && isSame && !wantsRebalance)
+    return turn.answer(ticket, joinAnswer(group, member));
   group.setProtocols(member, protocols);
   update(turn, member, request, ticket);
   const what = isSame ? "joined again" : "changed its subscription";

@@ -49,10 +49,7 @@ function completeIfAllJoined(turn: Turn, group: ClassicGroup): void {
 export function joinTimeIsUp(turn: Turn, group: ClassicGroup): void {
   const { initialWait: wait } = group;
   if (group.phase !== "PreparingRebalance") return;
-  if (wait === null || !wait.hasGrown || wait.leftMs === 0) {
-    completeJoin(turn, group);
-    return;
-  }
+  if (wait === null || !wait.hasGrown || wait.leftMs === 0) return completeJoin(turn, group);
   const waitMs = Math.min(turn.settings.initialRebalanceDelayMs, wait.leftMs);
   group.initialWait = { leftMs: wait.leftMs - waitMs, hasGrown: false };
   turn.remind("join", group.groupId, "", waitMs);
@@ -69,10 +66,7 @@ function completeJoin(turn: Turn, group: ClassicGroup): void {
   }
   turn.remind("join", group.groupId, "", null);
   group.generation += 1;
-  if (group.members.size === 0) {
-    becomeEmpty(turn, group);
-    return;
-  }
+  if (group.members.size === 0) return becomeEmpty(turn, group);
   group.phase = "CompletingRebalance";
   group.protocol = group.preferredProtocol();
   writeNewIds(turn, group);

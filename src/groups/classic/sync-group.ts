@@ -34,10 +34,7 @@ export function syncClassicGroup(
   if (refusal !== null) return turn.answer(ticket, refusal);
   group.unsynced.delete(member.memberId);
   if (group.unsynced.size === 0) turn.remind("sync", group.groupId, "", null);
-  if (group.phase === "Stable") {
-    answerSync(turn, group, member, ticket);
-    return;
-  }
+  if (group.phase === "Stable") return answerSync(turn, group, member, ticket);
   if (member.syncing !== null)
     turn.answer(member.syncing, refuse("rebalance_in_progress", "The member asked once more"));
   member.syncing = ticket;

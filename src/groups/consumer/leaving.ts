@@ -52,10 +52,7 @@ export function removeMembers(
   turn.write(memberIds.flatMap((memberId) => tombstonesOf(groupId, memberId)));
   const group = consumerState(turn, groupId);
   if (group === null) return;
-  if (canBecomeClassic(group)) {
-    convertToClassic(turn, groupId, { group, reason });
-    return;
-  }
+  if (canBecomeClassic(group)) return convertToClassic(turn, groupId, { group, reason });
   refresh(turn, groupId, reason);
   if (group.members.size > 0) assignWhenDue(turn, groupId);
   else {

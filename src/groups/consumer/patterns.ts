@@ -91,10 +91,7 @@ export function search(turn: Turn, groupId: string): void {
     memory.searches.set(groupId, under);
   }
   look(under);
-  if (under.patterns.length > 0) {
-    turn.remind("patterns", groupId, "", 0);
-    return;
-  }
+  if (under.patterns.length > 0) return turn.remind("patterns", groupId, "", 0);
   memory.searches.delete(groupId);
   reserveFirstFinds(turn, groupId, { group, search: under });
   const records = recordsOf(turn, groupId, { group, search: under });
