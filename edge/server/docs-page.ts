@@ -59,7 +59,9 @@ export function docsPolicy(): string {
   ].join("; ");
 }
 
-const hash = (text: string) => `'sha256-${createHash("sha256").update(text).digest("base64")}'`;
+/** As a Content-Security-Policy names a script or a style. */
+export const hash = (text: string) =>
+  `'sha256-${createHash("sha256").update(text).digest("base64")}'`;
 
 function pageOf(document: ShownDocument): string {
   const { info, components } = document;

@@ -1,6 +1,5 @@
 // GET /docs/alerts: the runbook as a page, for a phone at night. No script, and no file from elsewhere.
 
-import { createHash } from "node:crypto";
 import { rules, type Rule } from "../../src/monitoring/alerts/rules.ts";
 import {
   headlineOf,
@@ -8,7 +7,7 @@ import {
   runbookTitle,
   urgencyOf,
 } from "../../src/monitoring/alerts/runbook.ts";
-import { escape } from "./docs-page.ts";
+import { escape, hash } from "./docs-page.ts";
 
 const style = `
 :root{color-scheme:light dark;background:light-dark(#fff,#12181b);color:light-dark(#10181b,#e9eff0)}
@@ -38,6 +37,4 @@ ${rules.map(sectionOf).join("\n")}
 </main></body></html>
 `;
 
-const styleHash = createHash("sha256").update(style).digest("base64");
-
-export const runbookPolicy = `default-src 'none'; style-src 'sha256-${styleHash}'; base-uri 'none'; frame-ancestors 'none'`;
+export const runbookPolicy = `default-src 'none'; style-src ${hash(style)}; base-uri 'none'; frame-ancestors 'none'`;

@@ -334,7 +334,7 @@ const noTransaction = refuse(
   "Cannot append a transactional batch without a transactional id",
 );
 
-function ownRecords(name: string): Refusal {
+export function ownRecords(name: string): Refusal {
   return refuse("invalid_topic_exception", `Cannot write to ${name}: the node itself does`);
 }
 

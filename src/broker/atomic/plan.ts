@@ -1,6 +1,7 @@
 // An atomic commit before anything is written: checked against limits and topics, its records placed and cut into batches.
 
 import type { Broker, TopicView } from "../broker.ts";
+import { ownRecords } from "../produce.ts";
 import { unknownPartition } from "../unknown-names.ts";
 import { assert } from "../../assert.ts";
 import { murmur2 } from "../../bytes/murmur2.ts";
@@ -85,8 +86,7 @@ export async function topicsFor(
     return tooMany(`${limits.commitTopicsMax} topics, got ${highest.size}`);
   const views = new Map<string, TopicView>();
   for (const [name, partition] of highest) {
-    if (isInternalTopic(name))
-      return refuse("invalid_topic_exception", `Cannot write to ${name}: the node itself does`);
+    if (isInternalTopic(name)) return ownRecords(name);
     // The partition may have been added through another node a moment ago.
     const isBeyond = partition >= (topics.named(name)?.partitions ?? Infinity);
     const caughtUp = isBeyond ? await cluster.catchUp() : null;

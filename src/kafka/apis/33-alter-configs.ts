@@ -7,6 +7,16 @@ import { api } from "../api.ts";
 import { shortList } from "../request-lists.ts";
 import { array, bool, int16, int32, int8, string } from "../../schema/field.ts";
 
+export const alteredResponse = {
+  throttleTimeMs: int32({ default: 0 }),
+  responses: array({
+    errorCode: int16(),
+    errorMessage: string({ nullable: 0, default: null }),
+    resourceType: int8(),
+    resourceName: string(),
+  }),
+};
+
 export const alterConfigs = api({
   key: 33,
   name: "AlterConfigs",
@@ -21,15 +31,7 @@ export const alterConfigs = api({
     }),
     validateOnly: bool(),
   },
-  response: {
-    throttleTimeMs: int32({ default: 0 }),
-    responses: array({
-      errorCode: int16(),
-      errorMessage: string({ nullable: 0, default: null }),
-      resourceType: int8(),
-      resourceName: string(),
-    }),
-  },
+  response: alteredResponse,
   handle: async ({ resources, validateOnly }, call) => {
     const alter = (resource: (typeof resources)[number]) => {
       const { resourceName, configs } = resource;

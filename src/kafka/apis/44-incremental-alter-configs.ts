@@ -13,7 +13,8 @@ import { theCluster } from "../../authorize.ts";
 import { api } from "../api.ts";
 import { errorCodes } from "../errors.ts";
 import { shortList } from "../request-lists.ts";
-import { array, bool, int16, int32, int8, string } from "../../schema/field.ts";
+import { array, bool, int8, string } from "../../schema/field.ts";
+import { alteredResponse } from "./33-alter-configs.ts";
 
 const operations: ReadonlySet<number> = new Set(Object.values(operation));
 
@@ -34,15 +35,7 @@ export const incrementalAlterConfigs = api({
     }),
     validateOnly: bool(),
   },
-  response: {
-    throttleTimeMs: int32({ default: 0 }),
-    responses: array({
-      errorCode: int16(),
-      errorMessage: string({ nullable: 0, default: null }),
-      resourceType: int8(),
-      resourceName: string(),
-    }),
-  },
+  response: alteredResponse,
   handle: async ({ resources, validateOnly }, call) => {
     const how = { validateOnly, call };
     const alter = async (resource: (typeof resources)[number]) => {
