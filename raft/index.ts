@@ -64,8 +64,9 @@
 // order and however often it arrives, and what you may legitimately ask, never throws.
 
 export { PartedLog, RaftBug } from "./bug.ts";
+export { leaveJointChange } from "./confchange.ts";
 export { voteRequest } from "./election.ts";
-export { entryBytes } from "./entry.ts";
+export { entryBytes, payloadBytes } from "./entry.ts";
 export { appendThread, applyThread, isStorageThread, newMessage } from "./message.ts";
 export { RawNode } from "./raw-node.ts";
 export { hardStateOf } from "./ready.ts";

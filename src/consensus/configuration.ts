@@ -76,8 +76,7 @@ export function isMajority(voters: readonly NodeId[], counts: (id: NodeId) => bo
 
 /** Every raft id that takes part, each once. */
 export function participants(state: ConfState): NodeId[] {
-  const { voters, votersOutgoing, learners } = state;
-  return [...new Set([...voters, ...votersOutgoing, ...learners])];
+  return [...votersOf(state), ...state.learners];
 }
 
 export function encodeConfiguration({ state, index, changes }: KnownConfiguration): Uint8Array {

@@ -27,15 +27,7 @@ import type {
   StatePart,
 } from "../journal/journal.ts";
 import { damageAt, inPlaceOfLost, type Outcomes } from "../journal/lost-entries.ts";
-import {
-  logIndex,
-  offset,
-  term,
-  type LogIndex,
-  type LocalReplicaId,
-  type Offset,
-  type Term,
-} from "../quantities.ts";
+import { logIndex, offset, term, type LogIndex, type Offset, type Term } from "../quantities.ts";
 import { Applier } from "./applier.ts";
 import { committedIn } from "./committed-index.ts";
 import { Configurations } from "./configurations.ts";
@@ -46,16 +38,12 @@ import { LogStarts } from "./log-starts.ts";
 import { fetchFromLearners } from "./lost-commands.ts";
 import { openSnapshot } from "./partition-snapshot.ts";
 import { toLogEntry, type Payload } from "./payload.ts";
-import type { ReplicaContext } from "./replica-context.ts";
+import type { ReplicaParts } from "./replica-context.ts";
 import type { StateMachine } from "./replica.ts";
 import { StateStore } from "./state-store.ts";
 import { firstWholeIndex } from "../journal/journal.ts";
 
-export interface DurableLogParts {
-  readonly context: ReplicaContext;
-  readonly number: LocalReplicaId;
-  readonly logId: string;
-  readonly raftId: number;
+export interface DurableLogParts extends ReplicaParts {
   readonly machine: StateMachine;
   /** The configuration of a replica that has written none yet. */
   readonly initial: ConfState;

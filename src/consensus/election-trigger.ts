@@ -13,7 +13,6 @@
 // longer wanted when its time has come is left out. Left to others: elections (raft/election.ts).
 
 import type { RawNode } from "../../raft/index.ts";
-import type { LocalReplicaId } from "../quantities.ts";
 import type { Applier } from "./applier.ts";
 import { campaignSpreadMs, campaignRank } from "./liveness/election-throttle.ts";
 import { ElectionBackoff } from "./election-backoff.ts";
@@ -21,9 +20,9 @@ import { nodeOf } from "./identity.ts";
 import { withMargin } from "./liveness/round-trips.ts";
 import type { RaftDriver } from "./raft-driver.ts";
 import type { Configurations } from "./configurations.ts";
-import { isMajority, votersOf } from "./configuration.ts";
+import { isQuorum, votersOf } from "./configuration.ts";
 import { hasQuorum } from "./liveness/quiescence.ts";
-import type { ReplicaContext } from "./replica-context.ts";
+import type { ReplicaParts } from "./replica-context.ts";
 import { successorOf } from "./liveness/successor.ts";
 import { StandIn } from "./stand-in.ts";
 
@@ -49,11 +48,7 @@ interface Offers {
 
 const noOffer: Offers = { term: 0, nodeIds: [], at: -Infinity };
 
-export interface ElectionTriggerParts {
-  readonly context: ReplicaContext;
-  readonly number: LocalReplicaId;
-  readonly logId: string;
-  readonly raftId: number;
+export interface ElectionTriggerParts extends ReplicaParts {
   /** Of a log that was just created: the node that shall lead it. */
   readonly preferred: number | undefined;
   readonly driver: RaftDriver;
@@ -200,9 +195,7 @@ export class ElectionTrigger {
 
   #othersCanElect({ core }: RawNode<unknown>): boolean {
     const { liveness } = this.#parts.context;
-    const { incoming, outgoing } = core.tracker.configuration.voters;
-    const isAble = (id: number): boolean => liveness?.canLead(nodeOf(id)) === true;
-    return isMajority(incoming, isAble) && isMajority(outgoing, isAble);
+    return isQuorum(core.tracker.confState(), (id) => liveness?.canLead(nodeOf(id)) === true);
   }
 
   /** The other voters that live are no majority, and no peer reaches more nodes than this one does. */
@@ -211,9 +204,7 @@ export class ElectionTrigger {
     // The others may count by a change that waits for the disk here.
     if (log.applied < pendingConfIndex && pendingConfIndex <= log.committed) return false;
     const liveness = this.#parts.context.liveness!;
-    const { incoming, outgoing } = core.tracker.configuration.voters;
-    const isOther = (id: number): boolean => liveness.live(nodeOf(id));
-    if (isMajority(incoming, isOther) && isMajority(outgoing, isOther)) return false;
+    if (isQuorum(core.tracker.confState(), (id) => liveness.live(nodeOf(id)))) return false;
     const peers = liveness.peers().filter(({ live }) => live);
     return peers.every(({ reachedCount = Infinity }) => reachedCount <= peers.length);
   }

@@ -19,9 +19,6 @@ import { Fault } from "../errors.ts";
 import { nodeOf, raftIdOf } from "./identity.ts";
 import type { MembersTarget } from "./replica.ts";
 
-/** Leaves a joint configuration. */
-export const leaveJoint: ConfChange = { transition: "auto", steps: [] };
-
 /** The change that makes the target of a configuration that is not joint; null: it is the target. */
 export function changeToward(state: ConfState, target: MembersTarget): ConfChange | null {
   const voters = new Set(target.voters.map(raftIdOf));

@@ -9,7 +9,8 @@
 // is told to a core from within its own calls. Left to others: what a role means to callers (hosted-replica.ts), the log
 // (durable-log.ts), lanes (message-sender.ts).
 
-import { isStorageThread, PartedLog, RaftBug, RawNode } from "../../raft/index.ts";
+import { isStorageThread, leaveJointChange, payloadBytes } from "../../raft/index.ts";
+import { PartedLog, RaftBug, RawNode } from "../../raft/index.ts";
 import type {
   ConfChange,
   Message,
@@ -31,10 +32,10 @@ import type { DurableLog } from "./durable-log.ts";
 import { controllerLogId, nodeOf, raftIdOf, replicaOf } from "./identity.ts";
 import { flushMsMax } from "./liveness/node-health.ts";
 import { isMajority } from "./configuration.ts";
-import { decodeChange, leaveJoint } from "./membership-change.ts";
+import { decodeChange } from "./membership-change.ts";
 import { changePayload, draftBytes, noopPayload, releaseBatches, type Payload } from "./payload.ts";
 import { RelayRoutes } from "./relay-routes.ts";
-import type { ReplicaContext } from "./replica-context.ts";
+import type { ReplicaParts } from "./replica-context.ts";
 import { failover } from "./replica-faults.ts";
 import { ReplicaStorage } from "./replica-storage.ts";
 import type { Replica } from "./replica.ts";
@@ -50,11 +51,7 @@ const snapshotsMax = 8;
 /** Appends under way to one follower: a flush each millisecond over the longest link, and a far lane's window. */
 const inflight = { maxInflightMessages: 512, maxInflightBytes: limits.laneWindowBytesMax };
 
-export interface DriverParts {
-  readonly context: ReplicaContext;
-  readonly number: LocalReplicaId;
-  readonly logId: string;
-  readonly raftId: number;
+export interface DriverParts extends ReplicaParts {
   readonly log: DurableLog;
   /** The replica has work for the host's next turn. */
   readonly changed: () => void;
@@ -182,7 +179,7 @@ export class RaftDriver {
     if (asksBelowFloor(journal.state(this.#parts.number), message)) return;
     const { entries } = message;
     if (entries.length > 0) {
-      const bytes = entries.reduce((sum, entry) => sum + entry.bytes, 0);
+      const bytes = payloadBytes(entries);
       received.bytes += bytes;
       storage.hold({
         release() {
@@ -339,7 +336,7 @@ export class RaftDriver {
 
   #ownData({ type }: OwnEntry): Payload {
     const { log } = this.#parts;
-    if (type === "confChange") return changePayload(leaveJoint, log.nextOffset, log.clock());
+    if (type === "confChange") return changePayload(leaveJointChange, log.nextOffset, log.clock());
     return noopPayload(log.nextOffset, log.clock());
   }
 

@@ -3,6 +3,7 @@
 import type { RawNode } from "../../raft/index.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { Levels } from "../levels.ts";
+import type { LocalReplicaId } from "../quantities.ts";
 import type { World } from "../world.ts";
 import type { AppendQuota } from "./append-quota.ts";
 import type { CatchUp } from "./catch-up.ts";
@@ -54,6 +55,14 @@ export interface ReplicaContext {
   readonly changed: (replica: Scheduled) => void;
   /** The replica runs and has peers: time may concern it (tick() tells). */
   readonly ticking: (replica: Scheduled) => void;
+}
+
+/** What each part of one replica is told. */
+export interface ReplicaParts {
+  readonly context: ReplicaContext;
+  readonly number: LocalReplicaId;
+  readonly logId: string;
+  readonly raftId: number;
 }
 
 export const nothingCounted = {

@@ -8,7 +8,7 @@
 // Promise: synchronous and O(1) an entry; what messages are made of is held until they have been handed on (takeHeld).
 // Left to others: how much is read at a time on this node (catch-up.ts), making a snapshot.
 
-import { entryBytes, type RawNode } from "../../raft/index.ts";
+import { entryBytes, payloadBytes, type RawNode } from "../../raft/index.ts";
 import type {
   ConfChange,
   ConfState,
@@ -101,8 +101,7 @@ export class ReplicaStorage implements Storage<Payload> {
     const page = near.length > 0 ? near : this.#fromDisk({ lo, end, maxBytes, to });
     if (page === "unavailable" || to === 0) return page;
     const given = this.#unlessRefused(page, { lo, end, to });
-    const bytes = given.reduce((sum, entry) => sum + entry.bytes, 0);
-    if (bytes > repeatedBytesMax) this.#sentFrom.set(to, lo);
+    if (payloadBytes(given) > repeatedBytesMax) this.#sentFrom.set(to, lo);
     return given;
   }
 

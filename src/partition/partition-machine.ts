@@ -22,7 +22,6 @@ export class PartitionMachine implements StateMachine {
   readonly #wakes = new Set<() => void>();
   #partition: Partition | null = null;
   #appender: Appender | null = null;
-  #replica: Replica | null = null;
   #seenHighWatermark = 0;
   #seenLogStart = 0;
   #seenStable = 0;
@@ -39,7 +38,6 @@ export class PartitionMachine implements StateMachine {
     const { replica } = partition;
     this.#partition = partition;
     this.#appender = appender;
-    this.#replica = replica;
     this.#seenHighWatermark = replica.highWatermark;
     this.#seenLogStart = replica.logStart.offset;
     if (replica.ready) this.#begin();
@@ -82,11 +80,11 @@ export class PartitionMachine implements StateMachine {
 
   onReady(_term: Term): void {
     this.#begin();
-    if (this.#replica !== null && !isAlone(this.#replica)) this.#wake();
+    if (this.#partition !== null && !isAlone(this.#partition.replica)) this.#wake();
   }
 
   onTurn(): void {
-    if (this.#replica?.ready === true) this.#appender?.propose();
+    if (this.#partition?.replica.ready === true) this.#appender?.propose();
   }
 
   onFlushed(index: LogIndex): void {
@@ -105,9 +103,9 @@ export class PartitionMachine implements StateMachine {
   }
 
   #noticeAdvance(): void {
-    if (this.#replica === null) return;
-    const { highWatermark, logStart } = this.#replica;
-    const stable = lastStableOffset(this.#replica, this.state);
+    if (this.#partition === null) return;
+    const { highWatermark, logStart } = this.#partition.replica;
+    const stable = lastStableOffset(this.#partition.replica, this.state);
     const moved =
       highWatermark > this.#seenHighWatermark ||
       stable > this.#seenStable ||

@@ -20,8 +20,8 @@ export const lineMutants: readonly Mutant[] = [
   {
     id: "a leader steps down though the others need its vote",
     file: "src/consensus/election-trigger.ts",
-    find: "isMajority(incoming, isAble) && ",
-    replace: "",
+    find: "return isQuorum(core.tracker.confState(),",
+    replace: "return isQuorum({ ...core.tracker.confState(), voters: [] },",
     test: "test/consensus/bad-lines.test.ts",
   },
   {

@@ -8,7 +8,7 @@
 // originals in order would leave it; a message that merges with nothing is handed on as it is, and the order of those
 // that leave is that of their first parts. Left to others: lanes.
 
-import type { Entry, Message } from "../../../raft/types.ts";
+import { payloadBytes, type Entry, type Message } from "../../../raft/index.ts";
 import type { Payload } from "../payload.ts";
 
 /** Bytes of a merged append: what the core puts into one message at most. */
@@ -76,7 +76,7 @@ class Run {
     this.#first = first;
     this.#entries = [...first.entries];
     this.#commit = first.commit;
-    this.#bytes = bytesOf(first);
+    this.#bytes = payloadBytes(first.entries);
   }
 
   /** False: the message does not go on where the run ends, or both are too large together. */
@@ -84,7 +84,7 @@ class Run {
     const { index, logTerm, term, entries, commit } = message;
     const end = this.#entries.at(-1) ?? { index: this.#first.index, term: this.#first.logTerm };
     if (term !== this.#first.term || index !== end.index || logTerm !== end.term) return false;
-    const bytes = this.#bytes + bytesOf(message);
+    const bytes = this.#bytes + payloadBytes(entries);
     if (entries.length > 0 && bytes > bytesMax) return false;
     for (const entry of entries) this.#entries.push(entry);
     this.#bytes = bytes;
@@ -95,12 +95,6 @@ class Run {
   message(): RaftMessage {
     return { ...this.#first, entries: this.#entries, commit: this.#commit };
   }
-}
-
-function bytesOf({ entries }: RaftMessage): number {
-  let sum = 0;
-  for (const { bytes } of entries) sum += bytes;
-  return sum;
 }
 
 function hasTwo(messages: readonly RaftMessage[], type: RaftMessage["type"]): boolean {
