@@ -8,7 +8,7 @@ import { Buffer } from "node:buffer";
 import type { JSONWebKeySet, JWTVerifyGetKey } from "jose";
 import { bodyOf } from "../bytes/answer-body.ts";
 import { parseKnownNames } from "../bytes/numeric-names.ts";
-import { refuse, type Refusal } from "../errors.ts";
+import { fetchMessageOf, refuse, type Refusal } from "../errors.ts";
 import { withPlainAnswer } from "../plain-answers.ts";
 import type { World } from "../world.ts";
 
@@ -121,7 +121,7 @@ export class OidcClient {
 
   #failed(thrown: unknown): Refusal {
     // A parser's message quotes what it read.
-    const why = thrown instanceof SyntaxError ? "it answered no JSON" : (thrown as Error).message;
+    const why = thrown instanceof SyntaxError ? "it answered no JSON" : fetchMessageOf(thrown);
     return refuse(
       "identity_provider_unavailable",
       `Cannot use the provider ${this.#issuer}: ${why}`,

@@ -148,6 +148,14 @@ test("keys are fetched for an unknown kid once in 30 s, and kept while the provi
   expect(await keyIds()).toEqual(second);
 });
 
+test("a provider that is away is told with the reason, which Deno has in the cause", async () => {
+  const thrown = new TypeError("fetch failed", { cause: new Error("Connection refused") });
+  using _ = spyOn(globalThis, "fetch").mockRejectedValue(thrown);
+  expect(await new OidcClient(provider.issuer, systemWorld).discover()).toMatchObject({
+    detail: expect.stringContaining("Connection refused"),
+  });
+});
+
 test("the code of one provider is not sent to another, also without iss", async () => {
   using evil = await startProvider(shop.url);
   await trust({ clientId: "public" });
