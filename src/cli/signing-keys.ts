@@ -6,6 +6,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { mintToken, type Right } from "../../edge/client/client.ts";
+import { messageOf } from "../errors.ts";
 import { rightsFault } from "../security/rights.ts";
 import { Client } from "./client.ts";
 import type { Invocation } from "./commands.ts";
@@ -78,6 +79,12 @@ export async function mint({
     });
   });
   await terminal.out(`${token}\n`);
+  // Only a node knows the key's --max-ttl, and whether it has the key at all.
+  if (options.audience === null)
+    await new Client({ ...options, token }).ask("/v1/session").catch((fault: unknown) => {
+      const [why] = messageOf(fault).split("\n");
+      terminal.say(`Warning: a request with this token fails. ${why}`);
+    });
   return 0;
 }
 

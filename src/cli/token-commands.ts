@@ -18,8 +18,8 @@ export const tokenCommands: readonly Command[] = [
     positionals: ["NAME"],
     summary: "Mint a token with a signing key",
     about:
-      "Prints a token that may do what --may says, as far as the ACLs of User:NAME allow it. With --audience (the\n" +
-      "cluster's id) it asks no node. Programs use mintToken() of the client.",
+      "Prints a token that may do what --may says, as far as the ACLs of User:NAME allow it, and warns if the node\n" +
+      "refuses it. With --audience (the cluster's id) it asks no node. Programs use mintToken() of the client.",
     options: ["url", "configFile", "privateKey", "subject", "may", "tokenTtlMs", "audience"],
     examples: [
       [

@@ -48,6 +48,15 @@ test("the commands make a token that works until its subject is revoked", async 
   expect(await status()).toBe(401);
 });
 
+test("mint warns of a token that lives longer than its key allows", async () => {
+  const mint = `keys mint shop-web --private ${dir}/shop-web.key --subject bob --may {"do":"read","topic":"orders"}`;
+  expect(await run(`${mint} --ttl 1h`)).toMatchObject({ code: 0, err: "" });
+  expect(await run(`${mint} --ttl 2h`)).toMatchObject({
+    code: 0,
+    err: expect.stringContaining("it may live 3600 s"),
+  });
+});
+
 test("a private key is its owner's alone, and is neither overwritten nor sent", async () => {
   expect(statSync(join(dir, "shop-web.key")).mode & 0o777).toBe(0o600);
   expect((await run(`keys pair ${dir}/shop-web`)).err).toContain("exists");
