@@ -324,6 +324,7 @@ async function tellReady(
       `  Console     ${url}/console/`,
       ...(kafka === null ? [] : [`  Kafka       ${kafka}`]),
       `  Registry    ${registry}`,
+      ...[...node.ownUrls].map(([api, at]) => `  ${apiNames[api].padEnd(12)}${at}`),
       `  Data        ${data}`,
       ...(configFile === null ? [] : [`  Config      ${configFile}`]),
       `  Durability  ${durability} (${meaning})`,
@@ -338,6 +339,8 @@ async function tellReady(
     ].join("\n"),
   );
 }
+
+const apiNames = { connect: "Connect", ksql: "ksqlDB", s2: "S2" } as const;
 
 const accessWords = {
   off: "whoever reaches it may do everything",

@@ -10,7 +10,7 @@ import type { Jobs } from "../jobs/job.ts";
 import { schemasTopic } from "../registry/topic.ts";
 import type { Security } from "../security/security.ts";
 import { doorConnectionsMax } from "../sockets/connections-max.ts";
-import { NodeJobs } from "./jobs.ts";
+import { NodeJobs, type OwnPort } from "./jobs.ts";
 import type { KafkaPort } from "./kafka-port.ts";
 import { rememberPort } from "./known-kafka-port.ts";
 import { lazyParts } from "./lazy-parts.ts";
@@ -21,7 +21,11 @@ import type { Parts } from "./node.ts";
 
 type DoorParts = Parts & { readonly security: Security };
 /** The HTTP door's port and the registry's, which stop together. `registry`: its URL. */
-type HttpPorts = Served & { readonly registry: string; readonly jobs: () => Promise<Jobs> };
+type HttpPorts = Served & {
+  readonly registry: string;
+  readonly ownUrls: ReadonlyMap<OwnPort, string>;
+  readonly jobs: () => Promise<Jobs>;
+};
 
 interface DoorNeeds {
   readonly told: DoorTls | undefined;
@@ -54,8 +58,11 @@ export async function openDoors(parts: DoorParts, broker: LocalBroker) {
   }
 }
 
-export function reachedAt({ url, port, registry, jobs }: HttpPorts, kafka: KafkaPort | null) {
-  return { url, port, registry, jobs, kafka: kafka === null ? null : addressText(kafka) };
+export function reachedAt(
+  { url, port, registry, ownUrls, jobs }: HttpPorts,
+  kafka: KafkaPort | null,
+) {
+  return { url, port, registry, ownUrls, jobs, kafka: kafka === null ? null : addressText(kafka) };
 }
 
 async function openDoor(
@@ -145,7 +152,7 @@ function wrongPortWarning({ world, log }: Parts, kafka: () => KafkaPort | null) 
 async function withRegistryPort(
   { options, opened: { dir }, world, log }: DoorParts,
   { broker, door, http }: { broker: LocalBroker; door: Door; http: Served },
-): Promise<Omit<HttpPorts, "jobs">> {
+): Promise<Omit<HttpPorts, "ownUrls" | "jobs">> {
   const { registry = null, tls, proxies, settings } = options;
   if (registry === null) return { ...http, registry: http.url + registryPath };
   const { openRegistryPort } = await import("./registry-port.ts");

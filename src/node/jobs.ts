@@ -37,6 +37,9 @@ export interface JobOptions {
   readonly jobMemoryMb?: number;
 }
 
+/** An API that has a port of its own if the flag of that name asks for it. */
+export type OwnPort = "connect" | "ksql" | "s2";
+
 type JobParts = Parts & { readonly security: Security };
 type Answer = ServeOptions["door"]["answer"];
 
@@ -59,24 +62,27 @@ export class NodeJobs {
 
   /** Once the door is open. The answer's stop() ends the tasks first. Throws the Fault invalid_config for a bad port or folder. */
   async start<Ports extends Served>(door: ServeOptions["door"], ports: Ports) {
-    const own: Served[] = [];
+    const own = new Map<OwnPort, Served>();
     try {
       const { opened, options } = this.#parts;
       if (options.jobs?.files || options.jobs?.secrets)
         (await import("../jobs/folders.ts")).checkApart({ ...options.jobs, data: opened.dir });
-      for (const api of ["connect", "ksql", "s2"] as const)
-        own.push(...(await this.#openPort(api, door)));
+      for (const api of ["connect", "ksql", "s2"] as const) {
+        const address = options.jobs?.[api] ?? null;
+        if (address !== null) own.set(api, await this.#openPort(api, address, door));
+      }
     } catch (fault) {
-      await Promise.all(own.map((port) => port.stop({ graceMs: 0 })));
+      await Promise.all(own.values().map((port) => port.stop({ graceMs: 0 })));
       throw fault;
     }
     this.#door.resolve(door);
     this.#jobs.start();
     const stop: Served["stop"] = async (how) => {
       await this.#jobs.close(how.graceMs);
-      await Promise.all([ports, ...own].map((port) => port.stop(how)));
+      await Promise.all([ports, ...own.values()].map((port) => port.stop(how)));
     };
-    return { ...ports, stop, jobs: () => this.open() };
+    const ownUrls = new Map(own.entries().map(([api, { url }]) => [api, url] as const));
+    return { ...ports, stop, ownUrls, jobs: () => this.open() };
   }
 
   /** null: nobody has needed them yet. */
@@ -112,11 +118,8 @@ export class NodeJobs {
     });
   }
 
-  /** None unless the flag of that name asks for it. */
-  async #openPort(api: "connect" | "ksql" | "s2", door: ServeOptions["door"]): Promise<Served[]> {
-    const { jobs, tls, proxies } = this.#parts.options;
-    const address = jobs?.[api] ?? null;
-    if (address === null) return [];
+  async #openPort(api: OwnPort, address: Address, door: ServeOptions["door"]): Promise<Served> {
+    const { tls, proxies } = this.#parts.options;
     const path = { connect: connectPath, ksql: ksqlPath, s2: s2Path }[api];
     // Deno 2.9 aborts the whole process when S2's SDK ends a session (an assertion in nghttp2's find_stream_on_goaway_func).
     const http2 = api === "s2" && "Bun" in globalThis;
@@ -128,7 +131,7 @@ export class NodeJobs {
       );
     const answer: Answer = (request) => door.answer(below(path, request));
     try {
-      return [await this.#serve({ ...address, tls, proxies, http2 }, answer)];
+      return await this.#serve({ ...address, tls, proxies, http2 }, answer);
     } catch (cause) {
       const why = (cause as { code?: string }).code ?? String(cause);
       throw new Fault("invalid_config", `Cannot open --${api} ${addressText(address)}: ${why}`);

@@ -63,7 +63,7 @@ import {
 import { metadataCopyIn } from "./metadata-copy.ts";
 import { MetadataLoss } from "./metadata-loss.ts";
 import { handOver } from "./handover.ts";
-import type { JobOptions } from "./jobs.ts";
+import type { JobOptions, OwnPort } from "./jobs.ts";
 import { advertisedKafka, kafkaPortsTried, wasOvertaken } from "./kafka-options.ts";
 import type { KafkaOptions } from "./kafka-options.ts";
 import type { KafkaPort } from "./kafka-port.ts";
@@ -133,6 +133,7 @@ export interface RunningNode {
   readonly kafka: string | null;
   /** For schema.registry.url. */
   readonly registry: string;
+  readonly ownUrls: ReadonlyMap<OwnPort, string>;
   readonly broker: LocalBroker;
   readonly jobs: () => Promise<Jobs>;
   readonly security: Security;

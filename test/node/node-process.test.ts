@@ -40,6 +40,13 @@ describe("rivulet start", () => {
     expect(node.output()).toMatch(/"message":"Stopped","tookMs":\d+/);
   }, 20_000);
 
+  test("says where the APIs with a port of their own are", async () => {
+    const args = ["--connect", "--ksql", "--s2"].flatMap((flag) => [flag, "127.0.0.1:0"]);
+    await using node = await startNodeProcess({ data, args });
+    for (const name of ["Connect", "ksqlDB", "S2"])
+      expect(node.output()).toMatch(new RegExp(`  ${name} +http://127.0.0.1:[1-9]`));
+  }, 20_000);
+
   test("--json tells a program in one line", async () => {
     await using node = await startNodeProcess({ data, args: ["--json"] });
     const line = node
