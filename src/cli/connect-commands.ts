@@ -90,7 +90,11 @@ export const connectCommands: readonly Command[] = [
         "Stop a connector, so that its offsets can be set",
         "As pause, and it has no tasks.",
       ],
-      ["resume", "Let a connector run again", "It goes on from its offsets."],
+      [
+        "resume",
+        "Let a connector run again",
+        "It goes on from its offsets. Failed tasks try again now.",
+      ],
       ["delete", "Delete a connector", "Its offsets stay: a new one of that name goes on there."],
     ] as const
   ).map(([verb, summary, about]): Command => ({

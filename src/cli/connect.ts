@@ -101,6 +101,9 @@ export function change(verb: "pause" | "stop" | "resume" | "delete"): Run {
     const before = verb === "resume" ? null : await connectorOf(call).catch(() => null);
     if (verb === "delete") await askConnect(call, "", { method: "DELETE" });
     else await askConnect(call, `/${verb}`, { method: "PUT" });
+    // Kafka's resume leaves a failed task alone, and its next try may be minutes away.
+    if (verb === "resume")
+      await askConnect(call, "/restart?includeTasks=true&onlyFailed=true", { method: "POST" });
     const done = { pause: "Paused", stop: "Stopped", resume: "Resumed", delete: "Deleted" }[verb];
     await tell(call, { name }, `${done} ${name}`);
     if (before?.leaves) call.terminal.say(before.leaves);

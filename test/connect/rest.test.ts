@@ -143,6 +143,36 @@ test.concurrent("a preview shows records behind their transforms, and writes not
 });
 
 test.concurrent(
+  "a preview shows decimals as the topic will have them, digit for digit",
+  async () => {
+    const shown = async (more: object) => {
+      const config = { "connector.class": "prices", ...more };
+      return (await ask("POST /v1/connectors/preview", { config })).json["items"];
+    };
+    expect(await shown({})).toMatchObject([{ value: { short: "BOI=" } }]);
+    const value = { short: 12.5, long: "0.12345678901234567891", float: 1e21 };
+    for (const more of [
+      { "value.converter.decimal.format": "numeric" },
+      { "value.converter": "avro" },
+    ])
+      expect(await shown(more)).toMatchObject([{ value }]);
+  },
+);
+
+test.concurrent("the command resume ends the back-off of a failed task", async () => {
+  const logged = (words: string, count: number) =>
+    eventually(
+      async () => (await ask("GET /v1/connectors/waits/logs")).text,
+      (text) => text.split(words).length > count,
+    );
+  await put("waits", counter("waits", { trouble: "throw" }));
+  await logged("Next try in 2 s", 1);
+  expect((await rivulet("resume waits")).code).toBe(0);
+  await logged("Next try in 1 s", 2);
+  await ask("DELETE /connectors/waits");
+});
+
+test.concurrent(
   "a poison record stops a sink, or becomes a dead letter that can be retried",
   async () => {
     await broker.send("poison", [...numbered(1, 13, 2), { value: "{no json" }, ...numbered(3)]);

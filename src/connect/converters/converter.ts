@@ -109,6 +109,10 @@ export function converterProblems(config: RawConfig): Problem[] {
   );
 }
 
+/** Whether it is Kafka's JsonConverter, by name or by default. Throws ConfigError. */
+export const isJson = (side: "key" | "value", config: RawConfig): boolean =>
+  (kindOf(side, config) ?? "json") === "json";
+
 /** null: none is named. */
 function kindOf(side: Side, config: RawConfig): string | null {
   const key = `${side}.converter`;

@@ -1,9 +1,9 @@
 // The first records that a connector would write, behind its transforms and as plain JSON. Nothing is written or committed.
 
 import type { TaskContext } from "../../jobs/task.ts";
-import { parseConfig } from "../config.ts";
+import { parseConfig, type RawConfig } from "../config.ts";
 import { sinkSettings, type PreviewRecord } from "../connector-spec.ts";
-import type { Wire } from "../converters/converter.ts";
+import { isJson, type Wire } from "../converters/converter.ts";
 import type { ConnectRecord } from "../data.ts";
 import type { Source } from "../plugin.ts";
 import { topicsOf } from "./assignment.ts";
@@ -16,7 +16,7 @@ const waitMs = { first: 10_000, further: 1_000 } as const;
 
 export async function preview(instance: Instance, host: TaskContext): Promise<PreviewRecord[]> {
   const { module, pipeline } = instance;
-  const plain = await Pipeline.open({ "value.converter.decimal.format": "NUMERIC" }, host);
+  const plain = await Pipeline.open(decimalFormats(instance), host);
   const over = new AbortController();
   const shown: PreviewRecord[] = [];
   const late = Promise.withResolvers<void>();
@@ -36,6 +36,16 @@ export async function preview(instance: Instance, host: TaskContext): Promise<Pr
   };
   await Promise.race([collect(), late.promise]).finally(() => over.abort());
   return shown;
+}
+
+/** Numbers, unless the topic will hold base64: that is what a preview must not hide. */
+function decimalFormats({ module, raw }: Instance): RawConfig {
+  const formats = (["key", "value"] as const).map((side) => {
+    const name = `${side}.converter.decimal.format`;
+    const isWritten = module.type === "source" && isJson(side, raw);
+    return [name, isWritten ? (raw[name] ?? "BASE64") : "NUMERIC"] as const;
+  });
+  return Object.fromEntries(formats);
 }
 
 async function* ofSource({ module, context }: Instance<Source>, signal: AbortSignal) {
@@ -64,9 +74,15 @@ async function show(plain: Pipeline, record: ConnectRecord): Promise<PreviewReco
 
 const textOf = (wire: Wire) => (wire instanceof Uint8Array ? new TextDecoder().decode(wire) : wire);
 
-/** Whole numbers that would lose a digit become texts. */
+/** Numbers that would lose a digit become texts. */
 function parse(wire: Wire): unknown {
-  return JSON.parse(textOf(wire) ?? "null", (_, value: unknown, context?: { source?: string }) =>
-    Number.isInteger(value) && !Number.isSafeInteger(value) ? (context?.source ?? value) : value,
-  );
+  return JSON.parse(textOf(wire) ?? "null", (_, value: unknown, context?: { source?: string }) => {
+    if (typeof value !== "number" || context?.source === undefined) return value;
+    return digitsOf(context.source) === digitsOf(String(value)) ? value : context.source;
+  });
+}
+
+/** Without sign, point, exponent, and zeros at either end. */
+function digitsOf(number: string): string {
+  return /[1-9](?:\d*[1-9])?/.exec(number.replace(".", ""))?.[0] ?? "";
 }
