@@ -5,7 +5,7 @@ import type { LocalBroker } from "../../src/broker/local-broker.ts";
 import { granted, refusalOf } from "../../src/errors.ts";
 import { produce } from "../broker/requests.ts";
 import { beginTransaction, keyedBatch } from "./sites.ts";
-import { mirrored } from "./two-sites.ts";
+import { mirrored, switchTo } from "./two-sites.ts";
 
 setDefaultTimeout(60_000);
 
@@ -36,4 +36,18 @@ test.each(Object.keys(attempts))("a transaction %s takes no offset of a copy", a
   await world.until(a.broker.records.produce(append));
   await world.run(3_000);
   expect(await b.read(1)).toEqual(["0 x", "1 y"]);
+});
+
+test("an atomic commit that is sent again after a switch hears that it counts", async () => {
+  const { world, a, b } = await mirrored();
+  const record = { topic: "t", key: null, value: null, headers: [], timestamp: -1 };
+  const records = [0, 1].map((partition) => ({ ...record, partition }));
+  const commit = (key: string) => {
+    const idempotency = { key, bodyHash: new Uint8Array(16) };
+    return world.until(a.broker.atomic.commit({ records, idempotency, timeoutMs: 5_000 }));
+  };
+  expect(await commit("k")).toMatchObject({ duplicate: false });
+  await switchTo(b);
+  expect(await commit("k")).toMatchObject({ duplicate: true });
+  expect(await commit("new")).toMatchObject({ code: "topic_is_mirrored", sideEffects: "none" });
 });

@@ -65,9 +65,13 @@ export class Attempt {
   }
 
   async run(): Promise<Outcome | Refusal> {
-    const { conditions = [], idempotency, fence, parts, offsets, bytes } = this.#plan;
     // An abort leaves markers, which move the log ends that others expect: what fails already touches no partition.
-    const unmet = await this.#check(conditions);
+    return await this.#transact(await this.#check(this.#plan.conditions ?? []));
+  }
+
+  /** `unmet`: the answer, unless the key or the fence has another. */
+  async #transact(unmet: Refusal | null): Promise<Outcome | Refusal> {
+    const { idempotency, fence, parts, offsets, bytes } = this.#plan;
     if (unmet !== null && idempotency === undefined && fence === undefined) return nothing(unmet);
     const begun = await this.#retryBeginning(() =>
       this.#needs.broker.transactions.begin({
@@ -78,6 +82,9 @@ export class Attempt {
         ...(unmet === null && { partitions: parts, groupId: offsets?.groupId }),
       }),
     );
+    // The key's first try may have counted before the topic changed its owner.
+    if (!begun.ok && begun.code === "topic_is_mirrored" && idempotency && unmet === null)
+      return await this.#transact(begun);
     if (!begun.ok) return nothing(begun);
     if (begun.receipts !== "")
       return { ok: true, written: JSON.parse(begun.receipts) as Written, duplicate: true };
