@@ -141,7 +141,7 @@ function isReady(call: RouteContext, purpose = "writes"): HttpAnswer {
   const all = broker.status();
   const status =
     purpose === "reads" && all.readyForReads ? { ...all, ready: true, reason: null } : all;
-  const refusing = security.mode === "on" ? security.unavailable(anonymous) : null;
+  const refusing = security.mode === "on" ? security.unavailable(anonymous) : security.held;
   const why = closing.aborted
     ? "The node is stopping"
     : (status.reason ?? refusing?.detail ?? null);

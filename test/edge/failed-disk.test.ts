@@ -53,6 +53,30 @@ test("HTTP is served until the node has missed a change, and tails end then", as
   expect(await statuses()).toEqual([503, 503, 503, 200]);
 }, 30_000);
 
+test("a node that sends callers away is not ready for reads, and can be asked for a recovery", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const { world } = cluster;
+  const { broker, slabs } = cluster.node(2);
+  const security = new Security({ world });
+  const catchUp = async () => refuse("request_timed_out", "No majority");
+  security.heed(new DiskHold(world, { mayFallBehind: () => true, catchUp }));
+  const door = createDoor({ broker, slabs, world, options: { security } });
+  const ask = (path: string, init?: RequestInit) =>
+    cluster.until(door.fetch(new Request(`http://localhost${path}`, init)));
+  await world.run(2_000);
+  expect((await ask("/readyz?for=reads")).status).toBe(503);
+
+  const lost = refuse("policy_violation", "Nothing is lost");
+  spyOn(broker.cluster, "recoveryPlan").mockResolvedValue(lost);
+  spyOn(broker.cluster, "recover").mockResolvedValue(lost);
+  const headers = { "content-type": "application/json" };
+  const body = JSON.stringify({ clusterId: broker.status().clusterId });
+  for (const init of [{}, { method: "POST", headers, body }]) {
+    const answer = await ask("/v1/cluster/recovery", init);
+    expect(await cluster.until(answer.json())).toMatchObject({ code: lost.code });
+  }
+}, 30_000);
+
 test("the Kafka port is closed while the node is behind, and opens again once it is free", async () => {
   await using cluster = await startCluster();
   const node = cluster.node(2);
