@@ -31,6 +31,7 @@ import {
   votersBeyondCut,
   type CoordinatorsParts,
 } from "./coordinators.ts";
+import type { PartitionLog } from "./partition-log.ts";
 import { verbs } from "./partition-verbs.ts";
 import type {
   AddedPartitions,
@@ -87,11 +88,26 @@ export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
         return refuse("invalid_request", "A marker needs a producer id and an epoch of 0 or more");
       const log = parts.topics.logOf(topic, partition);
       if ("ok" in log) return log;
-      const refusal = await log.admits(where);
+      const refusal =
+        (await log.admits(where)) ?? (await refuseStranger(parts, { topic, log }, marker));
       return refusal ?? (await log.atLeader(verbs.endTransaction, { ...marker, serial: noSerial }));
     },
     settleDoubt: (place, ruling) => settleDoubt(parts, place, ruling),
   };
+}
+
+/** At a mirror only a known producer's transaction is ended: in a copy that is still empty, the marker would take the offset of a record. */
+async function refuseStranger(
+  { topics }: TransactionParts,
+  { topic, log }: { readonly topic: string; readonly log: PartitionLog },
+  { producerId }: { readonly producerId: number },
+): Promise<Refusal | null> {
+  const state = topics.byName(topic)?.state;
+  const mirrored = state === undefined ? null : refuseMirrored(state, "write to");
+  if (mirrored === null) return null;
+  const told = await log.atLeader(verbs.producers, {});
+  if (!told.ok) return told;
+  return told.producers.some((one) => one.producerId === producerId) ? null : mirrored;
 }
 
 async function settleDoubt(

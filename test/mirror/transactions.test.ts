@@ -25,6 +25,10 @@ const attempts: Readonly<Record<string, (broker: LocalBroker) => Promise<object>
     const records = [0, 1].map((partition) => ({ ...record, partition }));
     return atomic.commit({ records, timeoutMs: 5_000 });
   },
+  "that an administrator ends"({ transactions }) {
+    const marker = { type: "abort", producerId: 7, producerEpoch: 0, coordinatorEpoch: 0 } as const;
+    return transactions.writeMarker({ topic: "t", partition: 1 }, marker);
+  },
 };
 
 test.each(Object.keys(attempts))("a transaction %s takes no offset of a copy", async (name) => {
