@@ -161,7 +161,9 @@ async function addPartitions(
   route?: Route,
 ): Promise<AnswerOf<"addPartitions">> {
   const { transactionalId, producerId, producerEpoch, version, verifyOnly = false } = request;
-  const topics = await topicsOf(parts, request);
+  // librdkafka aborts after a refusal here, and dies if nothing had begun. So its records are refused instead.
+  const omitsMirrored = version === 1 && !verifyOnly;
+  const topics = await topicsOf(parts, { ...request, omitsMirrored });
   if ("ok" in topics) return topics;
   const who = { transactionalId, producerId, producerEpoch, version };
   return await ask(parts, { kind: "addPartitions", ...who, topics, verifyOnly }, route);
@@ -169,8 +171,9 @@ async function addPartitions(
 
 async function topicsOf(
   { topics, admin }: TransactionParts,
-  { partitions = [], groupId }: Pick<AddedPartitions, "partitions" | "groupId">,
+  asked: Pick<AddedPartitions, "partitions" | "groupId"> & { readonly omitsMirrored?: boolean },
 ): Promise<readonly TopicPartitions[] | Refusal> {
+  const { partitions = [], groupId, omitsMirrored = false } = asked;
   const found: TopicPartitions[] = [];
   for (const [name, places] of Map.groupBy(partitions, ({ topic }) => topic)) {
     const topic = topics.byName(name);
@@ -179,8 +182,9 @@ async function topicsOf(
     if (unknown !== undefined) return unknownPartition(name, unknown);
     // A copy is sealed only with its first records: before, the abort's marker would take the offset of one.
     const mirrored = refuseMirrored(topic!.state, "write to");
-    if (mirrored !== null) return mirrored;
-    found.push({ topic: name, topicId: topic!.view.topicId, partitions: own });
+    if (mirrored === null)
+      found.push({ topic: name, topicId: topic!.view.topicId, partitions: own });
+    else if (!omitsMirrored) return mirrored;
   }
   if (groupId === undefined) return found;
   const offsets = topics.byName(offsetsTopic) ?? (await admin.internal(offsetsTopic));

@@ -55,3 +55,15 @@ test("an atomic commit that is sent again after a switch hears that it counts", 
   expect(await commit("k")).toMatchObject({ duplicate: true });
   expect(await commit("new")).toMatchObject({ code: "topic_is_mirrored", sideEffects: "none" });
 });
+
+test("a transaction of version 1 that has named only a mirrored topic can be aborted", async () => {
+  const { world, b } = await mirrored();
+  const { transactions } = b.broker;
+  const init = { transactionalId: "no", timeoutMs: 4_000, current: null };
+  const { producerId, producerEpoch } = granted(await world.until(transactions.init(init)));
+  const who = { transactionalId: "no", version: 1, producerId, producerEpoch } as const;
+  const partitions = [{ topic: "t", partition: 1 }];
+  await world.until(transactions.addPartitions({ ...who, partitions }));
+  const ended = await world.until(transactions.end({ ...who, outcome: "abort" }));
+  expect(ended).toMatchObject({ ok: true });
+});
