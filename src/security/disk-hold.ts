@@ -4,12 +4,15 @@
 // Promise: a bad disk alone sends nobody away; a hold begins within four seconds of the missed change, and lasts until the node
 // has caught up.
 
-import type { ClusterVerbs } from "../broker/broker.ts";
 import type { Timer, World } from "../world.ts";
 
 const lookMs = 1_000;
 
-type Cluster = Pick<ClusterVerbs, "mayFallBehind" | "catchUp">;
+/** As the broker's ClusterVerbs. */
+interface Cluster {
+  mayFallBehind(): boolean;
+  catchUp(): Promise<{ readonly ok: boolean }>;
+}
 
 export class DiskHold {
   readonly #world: World;
