@@ -46,8 +46,11 @@ export class Addresses {
   readonly #ways: Ways;
   /** What clients call the node that answers. */
   readonly nodeId: number;
+  /** That node lives, but has closed its port for now. */
+  readonly isClosed: (nodeId: number) => boolean;
 
-  constructor(broker: Broker, ways: Ways) {
+  constructor(broker: Broker, ways: Ways, isClosed = (_nodeId: number) => false) {
+    this.isClosed = isClosed;
     this.#broker = broker;
     this.#ways = ways;
     this.nodeId = "gateway" in ways ? gatewayId : broker.status().nodeId;
@@ -67,8 +70,8 @@ export class Addresses {
     const isInMinority = cluster.isInMinority();
     return cluster.nodes().flatMap(({ nodeId, state, kafka, region: rack }) => {
       if (nodeId === this.nodeId) return [{ nodeId, ...own, rack }];
-      const address =
-        (state === "down" && !isInMinority) || kafka === null ? null : parseAddress(kafka);
+      const isAway = (state === "down" && !isInMinority) || this.isClosed(nodeId);
+      const address = isAway || kafka === null ? null : parseAddress(kafka);
       return address === null ? [] : [{ nodeId, ...hostPort(address), rack }];
     });
   }

@@ -10,6 +10,7 @@
 import type { Broker } from "../broker/broker.ts";
 import { distance } from "../cluster/regions.ts";
 import type { World } from "../world.ts";
+import type { Addresses } from "./addresses.ts";
 import type { Place } from "./records.ts";
 
 /** How old the table of regions may be, ms: making it looks at every partition. */
@@ -18,28 +19,29 @@ const regionsMs = 1_000;
 export class ClosestReplica {
   readonly #broker: Broker;
   readonly #world: World;
-  readonly #nodeId: number;
+  readonly #addresses: Addresses;
   #regions: ReadonlyMap<number, string | null> = new Map();
   #readAt = -Infinity;
 
-  constructor(broker: Broker, world: World) {
+  constructor(broker: Broker, world: World, addresses: Addresses) {
     this.#broker = broker;
     this.#world = world;
-    this.#nodeId = broker.status().nodeId;
+    this.#addresses = addresses;
   }
 
   /** The node that a consumer of this region shall ask instead of this one, which leads; null: none. */
   elsewhere(rack: string, { topic, partition }: Place): number | null {
-    let best = this.#nodeId;
+    const { nodeId: own, isClosed } = this.#addresses;
+    const away = (nodeId: number) => distance(rack, this.#labelOf(nodeId));
+    let best = own;
     for (const nodeId of this.#broker.cluster.freshReplicas(topic, partition))
-      if (distance(rack, this.#labelOf(nodeId)) < distance(rack, this.#labelOf(best)))
-        best = nodeId;
-    return best === this.#nodeId ? null : best;
+      if (away(nodeId) < away(best) && !isClosed(nodeId)) best = nodeId;
+    return best === own ? null : best;
   }
 
   /** null: this node is no follower in the consumer's region. */
   followerState(rack: string, { topic, partition }: Place): "serving" | "lagging" | null {
-    return distance(rack, this.#labelOf(this.#nodeId)) === 2
+    return distance(rack, this.#labelOf(this.#addresses.nodeId)) === 2
       ? null
       : this.#broker.cluster.followerState(topic, partition);
   }

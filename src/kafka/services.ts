@@ -71,7 +71,9 @@ export class Services {
         if (leased.size > 0) await (await this.broker.shares()).release(request);
       },
     });
-    this.closest = given.addresses.isGateway ? null : new ClosestReplica(given.broker, world);
+    this.closest = given.addresses.isGateway
+      ? null
+      : new ClosestReplica(given.broker, world, given.addresses);
     this.security = given.security;
     this.world = given.world;
     this.settings = given.settings;
@@ -118,15 +120,19 @@ export class Services {
       replicas.filter(isUp).length < majorityOf(replicas.length) &&
       !cluster.isInMinority() &&
       records.isOffline(topic, partition);
+    const { isClosed } = this.addresses;
+    const likelyLeader = (partition: number, replicas: readonly number[]): number | null => {
+      const open = replicas.filter((one) => !isClosed(one));
+      return open.length === 0 || isOffline(partition, replicas)
+        ? null
+        : cluster.likelyLeader(open);
+    };
     return found.map(({ partition, leader, leaderEpoch, replicas, leaving, whole, readers }) => ({
       partition,
       // A dead leader is not among the brokers, and Java's admin client would wait a minute for its address.
-      ...(leader !== null && isUp(leader)
+      ...(leader !== null && isUp(leader) && !isClosed(leader)
         ? { leader, leaderEpoch }
-        : {
-            leader: isOffline(partition, replicas) ? null : cluster.likelyLeader(replicas),
-            leaderEpoch: -1,
-          }),
+        : { leader: likelyLeader(partition, replicas), leaderEpoch: -1 }),
       replicas,
       leaving,
       readers: readers.filter(isUp),

@@ -38,7 +38,11 @@ export async function openKafkaPort(
 ): Promise<KafkaPort> {
   const { listen, advertise, gateway = null } = kafka;
   const { broker, slabs, world, log, httpUrl, settings, logDir } = node;
-  const addresses = new Addresses(broker, gateway === null ? { advertise } : { gateway });
+  const isClosed = (nodeId: number) => node.security.diskHold?.holds(nodeId) === true;
+  const addresses =
+    gateway === null
+      ? new Addresses(broker, { advertise }, isClosed)
+      : new Addresses(broker, { gateway });
   const services = new Services({
     broker,
     addresses,

@@ -74,21 +74,15 @@ export async function openSecurity(
   const committed = commitMode(security, auth.mode);
   // Among others it needs a leader, which may not be there yet.
   if (controller.alone) await committed;
-  if (calls !== null) security.heed(diskHoldOf(broker, { world, log }));
+  if (calls !== null) {
+    const onChange = (isOn: boolean): void => {
+      if (isOn) log.write("error", "The disk keeps this node behind, so it sends callers away");
+      else log.write("info", "This node has caught up, and serves callers again");
+      security.changed();
+    };
+    security.diskHold = new DiskHold({ world, calls, nodeId, cluster: broker.cluster, onChange });
+  }
   return security;
-}
-
-function diskHoldOf(
-  { cluster }: LocalBroker,
-  { world, log }: Pick<SecurityNeeds, "world" | "log">,
-): DiskHold {
-  const hold = new DiskHold(world, cluster);
-  hold.onChange((isOn) =>
-    isOn
-      ? log.write("error", "The disk keeps this node behind the others, so it sends callers away")
-      : log.write("info", "This node has caught up, and serves callers again"),
-  );
-  return hold;
 }
 
 /** local.key shows that callers were checked once. The secret came with the mode, and stays when a person turns that off. */

@@ -2,38 +2,54 @@
 // with old partition counts, configs and keys. So its doors send callers away, as they do at a node that was removed.
 //
 // Promise: a bad disk alone sends nobody away; a hold begins within four seconds of the missed change, and lasts until the node
-// has caught up.
+// has caught up. The other nodes are told, so that they send no Kafka client to a closed port.
 
+import type { Calls } from "../transport/calls.ts";
 import type { Timer, World } from "../world.ts";
 
+const verb = "held";
 const lookMs = 1_000;
+/** A held node says so after each look, which waits three seconds for the metadata. */
+const believedMs = 10_000;
 
-/** As the broker's ClusterVerbs. */
-interface Cluster {
-  mayFallBehind(): boolean;
-  catchUp(): Promise<{ readonly ok: boolean }>;
+export interface DiskHoldParts {
+  readonly world: World;
+  readonly calls: Calls;
+  readonly nodeId: number;
+  /** As the broker's ClusterVerbs. */
+  readonly cluster: {
+    mayFallBehind(): boolean;
+    catchUp(): Promise<{ readonly ok: boolean }>;
+    nodes(): readonly { readonly nodeId: number }[];
+  };
+  readonly onChange: (isOn: boolean) => void;
 }
 
 export class DiskHold {
-  readonly #world: World;
-  readonly #cluster: Cluster;
-  readonly #listeners: ((isOn: boolean) => void)[] = [];
+  readonly #parts: DiskHoldParts;
+  /** Of other nodes: until when they count as held, monotonic ms. */
+  readonly #heldUntil = new Map<number, number>();
   #isOn = false;
   /** null: closed. */
   #timer: Timer | null;
 
-  constructor(world: World, cluster: Cluster) {
-    this.#world = world;
-    this.#cluster = cluster;
+  constructor(parts: DiskHoldParts) {
+    this.#parts = parts;
     this.#timer = this.#lookLater();
+    parts.calls.serve(verb, ({ from, head }) => {
+      this.#heldUntil.set(from, head === true ? parts.world.monotonic() + believedMs : 0);
+      return Promise.resolve({ head: null });
+    });
   }
 
   get isOn(): boolean {
     return this.#isOn;
   }
 
-  onChange(listener: (isOn: boolean) => void): void {
-    this.#listeners.push(listener);
+  /** Of another node, as it said last. */
+  holds(nodeId: number): boolean {
+    const until = this.#heldUntil.get(nodeId);
+    return until !== undefined && this.#parts.world.monotonic() < until;
   }
 
   close(): void {
@@ -42,16 +58,25 @@ export class DiskHold {
   }
 
   #lookLater(): Timer {
-    return this.#world.setTimer(lookMs, () => void this.#look());
+    return this.#parts.world.setTimer(lookMs, () => void this.#look());
   }
 
   async #look(): Promise<void> {
-    const isSuspect = () => this.#isOn || this.#cluster.mayFallBehind();
-    const isOn = isSuspect() && !(await this.#cluster.catchUp()).ok && isSuspect();
+    const { cluster, onChange } = this.#parts;
+    const wasOn = this.#isOn;
+    const isSuspect = () => wasOn || cluster.mayFallBehind();
+    const isOn = isSuspect() && !(await cluster.catchUp()).ok && isSuspect();
     if (this.#timer === null) return;
     this.#timer = this.#lookLater();
-    if (isOn === this.#isOn) return;
     this.#isOn = isOn;
-    for (const listener of this.#listeners) listener(isOn);
+    if (isOn !== wasOn) onChange(isOn);
+    if (isOn || wasOn) this.#tellOthers();
+  }
+
+  #tellOthers(): void {
+    const { cluster, calls, nodeId } = this.#parts;
+    for (const { nodeId: to } of cluster.nodes())
+      if (to !== nodeId)
+        calls.call({ to, verb, head: this.#isOn, timeoutMs: believedMs }).catch(() => null);
   }
 }

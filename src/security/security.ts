@@ -59,6 +59,8 @@ export class Security {
   tokens: Tokens | null = null;
   /** null: the node is alone, or auth is off. */
   freshness: Freshness | null = null;
+  /** null: the node is alone. */
+  diskHold: DiskHold | null = null;
   /** About the certificates of --secure; null: all is well. */
   tlsWarning: () => string | null = () => null;
   /** While it is, no row is removed for its age. */
@@ -71,7 +73,6 @@ export class Security {
   readonly #localDigest: string;
   readonly #listeners = new Set<() => void>();
   readonly #granted = new Map<string, Credential>();
-  #diskHold: DiskHold | null = null;
   #mode: AuthMode = "off";
   /** Both of this epoch, to spare each question the look-ups of derived(). */
   #quotaRows: ReadonlyMap<string, Quota> | null = null;
@@ -97,7 +98,7 @@ export class Security {
     this.localKey = newKeyText(world, "local");
     this.#localDigest = digestOf(this.localKey);
     this.#follow();
-    store.onChange(() => this.#changed());
+    store.onChange(() => this.changed());
   }
 
   /** The stricter of this node's and the cluster's. */
@@ -111,13 +112,7 @@ export class Security {
 
   /** Why this node serves nobody for now, with auth or without (disk-hold.ts); null: it serves. */
   get held(): Refusal | null {
-    return this.#diskHold?.isOn === true ? heldByDisk : null;
-  }
-
-  /** Once, at a node that has peers. It is closed with this. */
-  heed(diskHold: DiskHold): void {
-    this.#diskHold = diskHold;
-    diskHold.onChange(() => this.#changed());
+    return this.diskHold?.isOn === true ? heldByDisk : null;
   }
 
   /** Random, and the same at every node once the cluster has a mode; until then this node's own. */
@@ -151,6 +146,14 @@ export class Security {
    *  has all that was committed before the call. */
   catchUp(): Promise<Refusal | null> {
     return this.#store.catchUp();
+  }
+
+  /** A table has, or `held`. */
+  changed(): void {
+    this.#follow();
+    for (const listener of this.#listeners) listener();
+    // Not while the controller applies entries.
+    this.world.defer(() => this.#watches.sweep());
   }
 
   /** Hears of each new epoch and each change of `held`, until the answer is called. The listener must not throw. */
@@ -296,20 +299,13 @@ export class Security {
   /** After the doors and before the broker: the last events are written. */
   async close(): Promise<void> {
     this.freshness?.close();
-    this.#diskHold?.close();
+    this.diskHold?.close();
     this.audit.flush();
     await this.#sink?.close();
   }
 
   get #acls(): AclMatcher {
     return (this.#matcher ??= this.derived(aclTable, matcherOf));
-  }
-
-  #changed(): void {
-    this.#follow();
-    for (const listener of this.#listeners) listener();
-    // Not while the controller applies entries.
-    this.world.defer(() => this.#watches.sweep());
   }
 
   #follow(): void {

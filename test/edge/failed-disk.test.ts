@@ -6,12 +6,18 @@ import { createDoor } from "./web-door.ts";
 // Loading this takes real time, in which virtual time would run on.
 import "../../edge/server/compat/upstash/api.ts";
 import { refuse } from "../../src/errors.ts";
-import { DiskHold } from "../../src/security/disk-hold.ts";
+import { DiskHold, type DiskHoldParts } from "../../src/security/disk-hold.ts";
 import { Security } from "../../src/security/security.ts";
 import { startCluster } from "../../src/testing/index.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { must } from "../broker/harness.ts";
 import { until } from "../world/real-time.ts";
+
+function holdBy(security: Security, cluster: DiskHoldParts["cluster"]): void {
+  const calls = { serve: () => null, call: () => Promise.reject(new Error("Nobody listens")) };
+  const [{ world }, onChange] = [security, () => security.changed()];
+  security.diskHold = new DiskHold({ world, calls, nodeId: 2, cluster, onChange });
+}
 
 test("HTTP is served until the node has missed a change, and tails end then", async () => {
   const cluster = await BrokerCluster.of(3);
@@ -21,7 +27,7 @@ test("HTTP is served until the node has missed a change, and tails end then", as
   await world.run(1_000);
   const { broker, slabs, store } = cluster.node(2);
   const security = new Security({ world });
-  security.heed(new DiskHold(world, broker.cluster));
+  holdBy(security, broker.cluster);
   const door = createDoor({ broker, slabs, world, options: { security } });
   const ask = (path: string, body?: object) => {
     const headers = { "content-type": "application/json" };
@@ -59,7 +65,7 @@ test("a node that sends callers away is not ready for reads, and can be asked fo
   const { broker, slabs } = cluster.node(2);
   const security = new Security({ world });
   const catchUp = async () => refuse("request_timed_out", "No majority");
-  security.heed(new DiskHold(world, { mayFallBehind: () => true, catchUp }));
+  holdBy(security, { mayFallBehind: () => true, catchUp, nodes: () => [] });
   const door = createDoor({ broker, slabs, world, options: { security } });
   const ask = (path: string, init?: RequestInit) =>
     cluster.until(door.fetch(new Request(`http://localhost${path}`, init)));

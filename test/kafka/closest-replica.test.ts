@@ -1,5 +1,7 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { granted, refuse } from "../../src/errors.ts";
 import { startCluster } from "../../src/testing/index.ts";
+import { until } from "../world/real-time.ts";
 import { WireClient } from "./wire-client.ts";
 
 interface Told {
@@ -129,7 +131,7 @@ test.each([
     const view = node.running!.broker.cluster;
     const isAlone = () => view.nodes().filter(({ state }) => state === "up").length === 1;
     while (!isAlone() || view.leaderIdOf("orders", 0) !== null) await Bun.sleep(20);
-    const body = { topics: [{ name: "orders" }] };
+    const body = { topics: [{ name: "orders" }, { name: "alone" }] };
     const { brokers, topics } = await client.ask({ name: "Metadata", version: 1, body });
     expect(brokers).toHaveLength(3);
     const [{ leaderId }] = (topics as { partitions: { leaderId: number }[] }[])[0].partitions;
@@ -137,3 +139,35 @@ test.each([
   },
   30_000,
 );
+
+test("nobody is sent to a node that its disk holds back, until it has caught up", async () => {
+  await using cluster = await startCluster({ regions: ["north", "south", "west"] });
+  const [first, held] = cluster.nodes;
+  const { broker } = first.running!;
+  granted(await broker.topics.create({ name: "orders", replicas: [[1, 2, 3]] }));
+  granted(await broker.topics.create({ name: "alone", replicas: [[2]] }));
+  await cluster.send("orders", { value: "first" });
+  await using client = await WireClient.connect(first.kafka);
+  const told = async () => {
+    const body = { topics: [{ name: "orders" }, { name: "alone" }] };
+    const { brokers, topics } = (await client.ask({ name: "Metadata", version: 1, body })) as {
+      brokers: { nodeId: number }[];
+      topics: { partitions: { leaderId: number }[] }[];
+    };
+    const [{ preferredReadReplica }] = partitionsIn(await client.ask(fetching("south")));
+    const leaders = topics.map(({ partitions }) => partitions[0].leaderId);
+    return `${brokers.map(({ nodeId }) => nodeId).join()} ${leaders.join()} ${preferredReadReplica}`;
+  };
+  const untilTold = (wanted: string, msMax?: number) =>
+    until(async () => expect(await told()).toBe(wanted) === undefined, wanted, msMax);
+  await untilTold("1,2,3 1,2 2");
+  {
+    const { cluster: verbs } = held.running!.broker;
+    using _ = spyOn(verbs, "mayFallBehind").mockReturnValue(true);
+    using catchUp = spyOn(verbs, "catchUp");
+    catchUp.mockResolvedValue(refuse("request_timed_out", "Its disk takes no changes"));
+    await untilTold("1,3 1,-1 -1");
+  }
+  // Sooner than the others would forget it.
+  await untilTold("1,2,3 1,2 2", 8_000);
+}, 60_000);

@@ -47,7 +47,7 @@ test("an atomic commit that is sent again after a switch hears that it counts", 
   const record = { topic: "t", key: null, value: null, headers: [], timestamp: -1 };
   const records = [0, 1].map((partition) => ({ ...record, partition }));
   const commit = (key: string) => {
-    const idempotency = { key, bodyHash: new Uint8Array(16) };
+    const idempotency = { key, principal: "", bodyHash: new Uint8Array(16) };
     return world.until(a.broker.atomic.commit({ records, idempotency, timeoutMs: 5_000 }));
   };
   expect(await commit("k")).toMatchObject({ duplicate: false });
