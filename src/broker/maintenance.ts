@@ -13,6 +13,7 @@ import type { RebalancePlan } from "../cluster/rebalancer.ts";
 import { regionOf } from "../cluster/regions.ts";
 import { awaitedVoters } from "../cluster/voters.ts";
 import { doubted, type Refusal } from "../errors.ts";
+import { fullNodes } from "./full-nodes.ts";
 import type { BrokerParts } from "./local-broker.ts";
 
 export interface MaintenanceVerbs {
@@ -138,10 +139,8 @@ async function votersOfMoves(
 }
 
 /** It is heard, but its disk is full, has failed or hangs, or its line loses appends. */
-function takesNoRecords({ controller, host, journal }: BrokerParts, nodeId: number): boolean {
-  if (host.isUnfit(nodeId)) return true;
-  if (nodeId === controller.replica.identity.nodeId) return journal.healthState === "full";
-  return host.peers().some((peer) => peer.nodeId === nodeId && peer.isFull);
+function takesNoRecords(parts: BrokerParts, nodeId: number): boolean {
+  return parts.host.isUnfit(nodeId) || fullNodes(parts).includes(nodeId);
 }
 
 /** The nodes of its region, or zone, if all of them are out of service: they will be stopped together. */

@@ -3,9 +3,7 @@
 // Promise: one refusal a partition, none for another's sake; a look-up by time answers the exact record, the first in
 // offset order whose timestamp is not below the one asked for. Left to others: finding it (the partition).
 
-import type { ReplicaHost } from "../consensus/replica.ts";
 import { refuse, type Code, type Refusal } from "../errors.ts";
-import type { Journal } from "../journal/journal.ts";
 import { within, type World } from "../world.ts";
 import type { Assignments } from "./assignments.ts";
 import type {
@@ -20,6 +18,7 @@ import type {
 } from "./broker.ts";
 import { readEnd, type Freshness, type PartitionBounds as LogBounds } from "../partition/append.ts";
 import type { KnownProducer } from "../partition/producers.ts";
+import { fullNodes, type FullNodesParts } from "./full-nodes.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import { lags } from "./regions/regions.ts";
 import { verbs } from "./partition-verbs.ts";
@@ -42,14 +41,11 @@ const notDeletedInTime = refuse(
 );
 const withoutMajority: ReadonlySet<Code> = new Set(["request_timed_out", "not_leader_or_follower"]);
 
-export interface OffsetsParts {
+export interface OffsetsParts extends FullNodesParts {
   readonly world: World;
-  readonly nodeId: number;
   readonly topics: Topics;
   readonly logs: PartitionLogs;
   readonly assignments: Pick<Assignments, "of">;
-  readonly host: Pick<ReplicaHost, "peers">;
-  readonly journal: Pick<Journal, "healthState">;
 }
 
 export class Offsets {
@@ -146,9 +142,7 @@ export class Offsets {
 
   /** A full replica that has missed records cannot store the deletion, which stands behind them in the log. */
   #fullNodesOf(logId: string): readonly number[] {
-    const { host, journal, assignments, nodeId: own } = this.#parts;
-    const full = host.peers().flatMap(({ nodeId, isFull }) => (isFull ? nodeId : []));
-    if (journal.healthState === "full") full.push(own);
+    const [{ assignments }, full] = [this.#parts, fullNodes(this.#parts)];
     return assignments.of(logId).flatMap(({ nodeId }) => (full.includes(nodeId) ? nodeId : []));
   }
 }

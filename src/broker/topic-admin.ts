@@ -40,6 +40,7 @@ import type {
   TopicDescription,
   TopicView,
 } from "./broker.ts";
+import { fullNodes } from "./full-nodes.ts";
 import { refuseUncompacted, shapeForWrite, shapeOf } from "./internal-shapes.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import { unknownTopic } from "./unknown-names.ts";
@@ -66,7 +67,8 @@ export interface TopicAdminParts {
   readonly sessions: Sessions;
   readonly settings: BrokerSettings;
   readonly journal: Journal;
-  readonly host: Pick<ReplicaHost, "isUnfit" | "tripBetween">;
+  readonly host: Pick<ReplicaHost, "isUnfit" | "tripBetween" | "peers">;
+  readonly nodeId: number;
   readonly logs: PartitionLogs;
   readonly hasTier: boolean;
   /** Whether packets reach a node now, or it is this one: new replicas go to those first. */
@@ -514,7 +516,8 @@ export class TopicAdmin {
     const { controller, reachable, host } = this.#parts;
     const { state } = controller;
     const down = [...state.nodes.keys()].filter((id) => !reachable(id) || host.isUnfit(id));
-    const wish = { partitions, factor: factor ?? defaultFactorMax, configs, avoid: new Set(down) };
+    const avoid = new Set([...down, ...fullNodes(this.#parts)]);
+    const wish = { partitions, factor: factor ?? defaultFactorMax, configs, avoid };
     const tripMs = (from: number, to: number) => host.tripBetween(from, to);
     return place(state, { ...wish, lost, tripMs, proposed: this.#proposed });
   }

@@ -2,7 +2,7 @@
 
 import { expect, setDefaultTimeout, test } from "bun:test";
 
-import { Fault } from "../../src/errors.ts";
+import { Fault, granted } from "../../src/errors.ts";
 import { offset } from "../../src/quantities.ts";
 import "../../src/transactions/machine.ts";
 import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
@@ -48,6 +48,16 @@ test("writes go on when the leader's disk is full, and it gets its leadership ba
   }
   leader.store.disk.capacityBytes = Number.MAX_SAFE_INTEGER;
   await cluster.eventually("its leadership", () => cluster.leaderOf("t") === leader);
+});
+
+test("new partitions avoid a full node", async () => {
+  const { cluster } = await written(3);
+  await fill(cluster, [cluster.node(2)]);
+  await cluster.world.run(1_000);
+  const { topics } = cluster.broker(1);
+  must(await cluster.until(topics.create({ name: "u", partitions: 6, replicationFactor: 2 })));
+  const leaders = granted(topics.leaders("u"));
+  expect(leaders.flatMap(({ replicas }) => replicas)).not.toContain(2);
 });
 
 test("a node with room warns of the others' full disks, for as long as they are", async () => {
