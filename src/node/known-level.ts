@@ -4,6 +4,7 @@
 // file that it cannot read. Promise: a lost or damaged file costs nothing but that: the cluster's own log tells the level
 // again. Left to others: the truth (cluster/committed-level.ts).
 
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { Fault } from "../errors.ts";
 import { firstLevel, misfit, type Level, type Levels } from "../levels.ts";
@@ -34,4 +35,9 @@ export function followFolder(dir: string, levels: Levels): void {
 /** Never throws. */
 export function writeLevel(dir: string, { level, version }: Level): void {
   if (readLevel(dir).level !== level) writeHint(levelFile(dir), { level, version });
+}
+
+/** The folder goes to another cluster, whose members would refuse a level that they cannot do. */
+export function forgetLevel(dir: string): void {
+  rmSync(levelFile(dir), { force: true });
 }

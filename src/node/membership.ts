@@ -55,6 +55,7 @@ import {
   type PeerPlace,
 } from "./joining.ts";
 import { hasJournal, setFormerAside, setTwinAside } from "./former-data.ts";
+import { forgetLevel } from "./known-level.ts";
 import { writePeers } from "./known-peers.ts";
 import type { Log } from "./logs.ts";
 import type { PeerNetwork, PeerOptions } from "./peering.ts";
@@ -227,6 +228,7 @@ async function join(
     // Without their keys the next start would let none of them in.
     writePeers(dir, peers);
     forgetRefusal(dir);
+    if (opened.identity?.clusterId !== clusterId) forgetLevel(dir);
     // It names replicas that were just set aside.
     forgetOrder(dir);
   }

@@ -221,6 +221,7 @@ async function startOnce(
       await (await loadLoss()).forgetBrokenSalvage(opened, world);
     const key = await keyOf(options, opened);
     const settled = await settleMembership(opened, places, { ...needs, key });
+    if (settled.joined && opened.dir !== null) followFolder(opened.dir, levels);
     const { identity: known, order } = takeOrder(opened.dir, settled.identity);
     membership = { ...settled, identity: known };
     const parts: Parts = { options, world, log, slabs, levels, opened, membership, key, order };

@@ -14,9 +14,11 @@ import {
   readIdentity,
 } from "../../src/node/data-folder.ts";
 import { joinPatienceMs } from "../../src/node/joining.ts";
+import { readLevel, writeLevel } from "../../src/node/known-level.ts";
 import { readPeers, writePeers } from "../../src/node/known-peers.ts";
 import { silentLog } from "../../src/node/logs.ts";
 import { settleMembership, type MembershipNeeds } from "../../src/node/membership.ts";
+import { startNode } from "../../src/node/node.ts";
 import type { PeerNetwork, PeerOptions } from "../../src/node/peering.ts";
 import type { Opened } from "../../src/node/storage.ts";
 import { StillWorld } from "../world/virtual-world.ts";
@@ -127,6 +129,35 @@ test("a new folder with --peer and --join is what the cluster says", async () =>
     },
   ]);
   expect(hasRequest()).toBe(false);
+});
+
+test("a folder that began a cluster of its own does not bring that one's level to the one it joins", async () => {
+  await start({ peer: true });
+  writeLevel(dir, { level: 4, version: "0.3.0" });
+  // Members whose program cannot do the level that it tells would never let it in.
+  const network: PeerNetwork = {
+    join: () => Promise.resolve(joined),
+    transport: ({ levels }) => {
+      throw new Error(`It tells level ${levels.committed?.level}`);
+    },
+  };
+  const fetch = () => Promise.resolve(Response.json({ nodes: [{ peer: "b:7490" }] }));
+  const node = startNode({
+    storage: { dir },
+    version: "0.3.0",
+    http: parseAddress("127.0.0.1:7480")!,
+    peer: { ...peer, join: ["http://b:7480"], fetch },
+    network,
+  });
+  expect(await node.catch(String)).toContain("It tells level 2");
+  expect(readLevel(dir).level).toBe(2);
+});
+
+test("a member that begins anew in its own cluster keeps the level", async () => {
+  await start({ peer: true, join: true });
+  writeLevel(dir, { level: 4, version: "0.3.0" });
+  await start({ peer: true, join: true, lost: new Fault("storage_damaged", "It is damaged") });
+  expect(readLevel(dir).level).toBe(4);
 });
 
 test("a node that was alone keeps its cluster's id as the first of it", async () => {
