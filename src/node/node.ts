@@ -227,7 +227,7 @@ async function startOnce(
     const parts: Parts = { options, world, log, slabs, levels, opened, membership, key, order };
     let timed = parts;
     await openCertificates(parts, network, () => timed.world.now());
-    const core = await openCore(parts, network);
+    const core = await openCore(parts, network, begun);
     timed = { ...parts, world: withWallClock(world, () => core.host.clock.wall()) };
     const broker = await openBroker(timed, core, begun);
     if (notGiven !== null || core.loss.hasPassedOver)
@@ -250,8 +250,7 @@ async function startOnce(
     const { host, peers } = core;
     const ends = { ...parts, security, served, kafka, door, broker, host, peers };
     const identity = withClusterId(membership.identity, clusterIdOf(broker));
-    const ended = peers?.ended ?? new Promise<never>(() => undefined);
-    const running = { broker, security, tls, identity, startMs: world.monotonic() - began, ended };
+    const running = { broker, security, tls, identity, startMs: world.monotonic() - began };
     return { ...reachedAt(served, kafka), ...running, ...endsOf(ends) };
   } catch (thrown) {
     const fault = begun.peers?.leftBehind ?? thrown;
@@ -366,7 +365,7 @@ interface Core {
   readonly loss: MetadataLoss;
 }
 
-async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core> {
+async function openCore(parts: Parts, network: PeerNetwork | null, begun: Begun): Promise<Core> {
   const { options, opened, slabs, levels, world, log, membership, order } = parts;
   const { identity } = membership;
   const { store, dir } = opened;
@@ -374,6 +373,7 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
   const loss = new MetadataLoss(parts);
   // Before the journal: certificates that cannot be used end the start here.
   const peers = network === null ? null : await openPeers(parts, network);
+  begun.peers = peers;
   const { openJournal } = await import("../journal/open-journal.ts");
   const durability = options.durability ?? "full";
   const told = { ...tellJournalEvents(log), onLostFlushes: loss.onLostFlushes };
@@ -430,7 +430,6 @@ async function openBroker(parts: Parts, core: Core, begun: Begun): Promise<Local
   const { journal, host, peers } = core;
   const { identity } = membership;
   try {
-    begun.peers = peers;
     await peers?.open(host, membership.peers);
     const { createBroker } = await import("../broker/create-broker.ts");
     const { version, settings = {} } = options;
@@ -550,10 +549,11 @@ async function resumeJoin(journal: Journal, { identity, joined }: Membership): P
 
 const clusterIdOf = (broker: LocalBroker): string => broker.status().clusterId;
 
-function endsOf(ends: Ends): Pick<RunningNode, "stop" | "kill"> {
+function endsOf(ends: Ends): Pick<RunningNode, "ended" | "stop" | "kill"> {
   let stopped: Promise<void> | null = null;
   const stop: RunningNode["stop"] = ({ graceMs }) => (stopped ??= stopAll(ends, graceMs));
-  return { stop, kill: () => killAll(ends) };
+  const ended = ends.peers?.ended ?? new Promise<never>(() => undefined);
+  return { ended, stop, kill: () => killAll(ends) };
 }
 
 /** Leaderships that are not gone by then go as after a crash. */

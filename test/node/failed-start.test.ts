@@ -4,9 +4,12 @@ import { expect, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { becomeMember } from "../../src/node/data-folder.ts";
 import { startNode } from "../../src/node/node.ts";
+import { writeNotices } from "../../src/node/recovering.ts";
 import { Freshness } from "../../src/security/freshness.ts";
 import { sparePort } from "../../src/testing/spare-port.ts";
+import { StillWorld } from "../world/virtual-world.ts";
 
 test("a member whose doors do not open stops asking whether its keys are up to date", async () => {
   const dir = mkdtempSync(join(tmpdir(), "rivulet-failed-start-"));
@@ -26,4 +29,20 @@ test("a member whose doors do not open stops asking whether its keys are up to d
   }).catch((thrown: unknown) => thrown);
   expect(fault).toBe(taken);
   expect(closed).toHaveBeenCalledTimes(1);
+});
+
+test("a survivor whose journal is of no use leaves nothing that goes on with its recovery", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "rivulet-failed-start-"));
+  using _folder = { [Symbol.dispose]: () => rmSync(dir, { recursive: true, force: true }) };
+  becomeMember(dir, { nodeId: 2, clusterId: "c-1", controllerIncarnation: 2 });
+  writeNotices(dir, [{ recovery: 1_001, survivors: [1, 2], alone: [], stay: null }]);
+  const world = new StillWorld();
+  const http = { host: "127.0.0.1", port: await sparePort(), loopback: true };
+  const listen = { ...http, port: await sparePort() };
+  const unset = { advertisePeer: null, advertiseHttp: null, region: null, secret: null, tls: null };
+  const peer = { listen, join: [], ...unset };
+  const node = startNode({ storage: { dir }, version: "0.1.0", http, peer, world });
+  expect(await node.catch(String)).toContain("its journal is gone");
+  await world.run(60_000);
+  expect(world.timers).toBe(0);
 });
