@@ -63,14 +63,15 @@ export class Buckets {
   readonly #parts: BucketsParts;
   /** Ends each request that is under way. */
   readonly #underWay = new Set<(why: string) => void>();
-  /** By region. */
+  /** One for each bucket, by the first region that it serves: two would take each other for twins. */
   readonly #claims: ReadonlyMap<string, Claim>;
   readonly #sweeps = new Semaphore(sweepsAtOnce);
   #isClosed = false;
 
   constructor(parts: BucketsParts) {
     this.#parts = parts;
-    this.#claims = new Map(this.regions.map((region) => [region, this.#claim(region)]));
+    const byBucket = Map.groupBy(this.regions, (region) => parts.stores.get(region));
+    this.#claims = new Map(byBucket.values().map(([region]) => [region, this.#claim(region)]));
   }
 
   /** For reading before the node runs: it takes no claim, so it deletes nothing. */
@@ -110,7 +111,7 @@ export class Buckets {
   async list(logId: string): Promise<(ListedObject & { readonly name: string })[]> {
     const prefix = this.#prefixOf(logId);
     const objects = [];
-    for (const region of this.regions) {
+    for (const region of this.#claims.keys()) {
       const pages = await Array.fromAsync(this.#pages({ region, prefix }, listingBytesMax));
       for (const key of new Set(pages.flat())) {
         const origin = key.endsWith(".index") ? parseKey(key) : null;
@@ -160,7 +161,7 @@ export class Buckets {
   sweep(id: string, isDead: IsDead): Promise<boolean> {
     const prefix = this.#prefixOf(id);
     return this.#sweeps.run(async () => {
-      const swept = this.regions.map((region) =>
+      const swept = [...this.#claims.keys()].map((region) =>
         pastFailures((passOver) => this.#sweep({ region, prefix }, isDead, passOver)),
       );
       await Promise.allSettled(swept);

@@ -34,7 +34,7 @@ export interface CreatingStore extends Omit<ObjectStore, "put"> {
 }
 
 export interface TierOptions {
-  /** By region; "" serves the regions that have none. The same on every node. */
+  /** By region; "" serves the regions that have none. Those that share a bucket share its store. The same on every node. */
   readonly stores: ReadonlyMap<string, ObjectStore>;
   /** Bytes at which an object is full, and a block of it; tests make them tiny. */
   readonly objectBytes?: number;

@@ -17,9 +17,11 @@ const parameters = ["endpoint", "region", "credentials", "style"];
 /** Throws Fault invalid_config. */
 export function parseTier(values: readonly string[], env: Environment): TierOptions {
   const stores = new Map<string, ObjectStore>();
+  const byUrl = new Map<string, ObjectStore>();
   for (const value of values) {
     const [, region = "", url] = /^(?:([\w.-]+)=)?(.*)$/s.exec(value)!;
-    const store = parseBucket(url, env, "--tier");
+    const store = byUrl.get(url) ?? parseBucket(url, env, "--tier");
+    byUrl.set(url, store);
     if (stores.has(region))
       throw invalid("--tier", `two buckets are given for ${region || "all regions"}`);
     stores.set(region, store);

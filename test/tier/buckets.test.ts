@@ -14,11 +14,11 @@ function oneObject() {
   const name = objectName({ firstOffset: 0, term: 1, writer: "0".repeat(16), serial: 1 });
   bucket.objects.set(`c/t/0/${name}.log`, new Uint8Array(1));
   const faults: string[] = [];
-  const start = () =>
+  const start = (regions = [""]) =>
     new Buckets({
       world,
       journal: { sync: () => Promise.resolve() },
-      stores: new Map([["", bucket]]),
+      stores: new Map(regions.map((region) => [region, bucket])),
       clusterId: () => "c",
       nodeId: 1,
       recovery: 0,
@@ -41,6 +41,18 @@ test("a sweep that is under way deletes nothing once a copy of the node is notic
   expect(faults.at(-1)).toContain("neither deletes objects");
   isDead.resolve(true);
   expect([await world.until(swept), bucket.objects.size]).toEqual([false, 1]);
+});
+
+test("regions that share a bucket do not take each other for copies of the node, and list it once", async () => {
+  const { world, bucket, faults, start } = oneObject();
+  const [log] = bucket.objects.keys();
+  bucket.objects.set(log.replace(/log$/, "index"), new Uint8Array(1));
+  const buckets = start(["", "eu"]);
+  await world.run(10_500);
+  expect(faults).toEqual([]);
+  expect(await world.until(buckets.list("t/0"))).toHaveLength(1);
+  expect(await world.until(buckets.sweep("t", async () => true))).toBe(true);
+  expect(bucket.objects.size).toBe(0);
 });
 
 test("a failure says why, also where Deno has that in the cause", async () => {

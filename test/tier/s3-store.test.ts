@@ -28,6 +28,12 @@ test.each([
   expect(() => parseTier(values, env)).toThrow(why);
 });
 
+test("regions that name the same bucket get one store", () => {
+  const { stores } = parseTier(["s3://a", "eu=s3://a", "us=s3://a?endpoint=http://us"], env);
+  expect(stores.get("eu")).toBe(stores.get("")!);
+  expect(stores.get("us")).not.toBe(stores.get("")!);
+});
+
 test("a read is signed, and asks for a range below the prefix", async () => {
   await using s3 = scripted(
     ({ url, headers }) =>
