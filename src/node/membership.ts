@@ -60,7 +60,7 @@ import { writePeers } from "./known-peers.ts";
 import type { Log } from "./logs.ts";
 import type { PeerNetwork, PeerOptions } from "./peering.ts";
 import { forgetOrder } from "./recovering.ts";
-import { forgetRefusal } from "./refused-folder.ts";
+import { forgetRefusal, readRefusal } from "./refused-folder.ts";
 import { peek, type Opened, type Storage } from "./storage.ts";
 
 export interface Membership {
@@ -158,6 +158,8 @@ export async function settleMembership(
   if (durability === "os" && (peer !== null || isMember(known))) throw needsFull(dir);
   if (peer === null || network === null) {
     if (peers.length > 0 || opened.hasUnknownPeers === true) throw needsPeer(known);
+    const refusal = dir === null ? null : readRefusal(dir);
+    if (refusal !== null) throw refusal;
     return { identity: dir === null ? known : openIdentity(dir), joined: false, peers: [] };
   }
   const isSettled = isMember(known) && (places === null || !isFounder(known));

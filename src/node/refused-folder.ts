@@ -1,7 +1,7 @@
 // DIR/refused.txt: why the node stopped when it learned that its folder is older than its cluster.
 //
 // Only a peer can tell it so, and at the next start that peer may be down. Promise: the file is written before the node stops,
-// and stays until the node joins anew or a person deletes it. Left to others: refusing the start (peer-side.ts).
+// and stays until the node joins anew or a person deletes it. Left to others: refusing the start (peer-side.ts, membership.ts).
 
 import { rmSync } from "node:fs";
 import { join } from "node:path";

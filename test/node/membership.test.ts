@@ -20,6 +20,7 @@ import { silentLog } from "../../src/node/logs.ts";
 import { settleMembership, type MembershipNeeds } from "../../src/node/membership.ts";
 import { startNode } from "../../src/node/node.ts";
 import type { PeerNetwork, PeerOptions } from "../../src/node/peering.ts";
+import { writeRefusal } from "../../src/node/refused-folder.ts";
 import type { Opened } from "../../src/node/storage.ts";
 import { StillWorld } from "../world/virtual-world.ts";
 
@@ -191,6 +192,12 @@ test("a member of several does not start without --peer; the only one does", asy
   const refused = start({ peer: false });
   expect(refused).rejects.toThrow("This folder is node 3 of cluster c-1, which has other nodes");
   await refused.catch(() => undefined);
+});
+
+test("a folder that was refused does not start without --peer either", async () => {
+  await start({ peer: true });
+  writeRefusal(dir, new Fault("policy_violation", "This folder is a cluster of its own"));
+  expect(await start({ peer: false }).catch(String)).toContain("a cluster of its own");
 });
 
 test("durability os is for a node that is alone and never was a member", async () => {
