@@ -75,13 +75,9 @@ export class Scrub {
 
   /** What the reading has come to. */
   of(log: ReplicaState): Pick<ScrubbedCopy, "isRead" | "hasLostState"> {
-    const isRead = this.isRead(log);
+    const isRead = this.#readings.get(log)?.ifRecent()?.isDone === true;
     const hasLostState = this.#lostStates.get(log) === log.snapshotIndex;
     return { isRead, ...(hasLostState && { hasLostState }) };
-  }
-
-  isRead(log: ReplicaState): boolean {
-    return this.#readings.get(log)?.ifRecent()?.isDone === true;
   }
 
   /** A start replays the metadata from its saved state, and after a recovery passes over damaged commands. So the state is saved,

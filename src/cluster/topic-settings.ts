@@ -58,14 +58,12 @@ export interface SchemaSettings {
   readonly validated: readonly RecordPart[];
 }
 
-export type CheckedConfigs =
-  | { readonly ok: true; readonly values: ConfigValues }
-  | (Refusal & { readonly code: "invalid_config" });
+export type CheckedConfigs = { readonly ok: true; readonly values: ConfigValues } | Refusal;
 
 /** The values in canonical form, or invalid_config naming the first unknown name, or else bad value. `target` is for the message. */
 export function checkTopicConfigs(target: string, given: ConfigValues): CheckedConfigs {
   const unknown = checkConfigNames(Object.keys(given));
-  if (unknown !== null) return { ...unknown, code: "invalid_config" };
+  if (unknown !== null) return unknown;
   const values: Record<string, string> = {};
   for (const [name, text] of Object.entries(given)) {
     const checked = checkValue(configNamed(name), text);
@@ -222,7 +220,6 @@ function unknownName(name: string): string {
   return `Unknown topic config name: ${JSON.stringify(name.slice(0, 100)).slice(1, -1)}${hint}`;
 }
 
-function invalid(target: string, what: string): Refusal & { readonly code: "invalid_config" } {
-  const refusal = refuse("invalid_config", `Cannot set configs of ${target}: ${what}`);
-  return { ...refusal, code: "invalid_config" };
+function invalid(target: string, what: string): Refusal {
+  return refuse("invalid_config", `Cannot set configs of ${target}: ${what}`);
 }

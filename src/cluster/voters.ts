@@ -34,12 +34,6 @@ export interface VotersView {
   readonly leader: number;
 }
 
-/** Voters for so many machines that stay. */
-export function votersWanted(machines: number): 1 | 3 | 5 {
-  if (machines >= 5) return 5;
-  return machines >= 3 ? 3 : 1;
-}
-
 /** Node ids, ascending; null: they are right as they are. */
 export function votersPlan(state: ClusterState, view: VotersView): readonly number[] | null {
   const current = state.controllerVoters;
@@ -125,10 +119,9 @@ export function votersWarnings(state: ClusterState): readonly string[] {
   ];
 }
 
-/** How many voters the controller has when all nodes are up. */
-function controllerSize(layout: Layout): 1 | 3 | 5 {
-  const { machines, nodes, regions, home, spreads } = layout;
-  if (machines < 5) return votersWanted(machines);
+/** How many voters the controller has on five machines or more. */
+function controllerSize(layout: Layout): 3 | 5 {
+  const { nodes, regions, home, spreads } = layout;
   if (!spreads) return home === null || regions.get(home)! >= 5 ? 5 : 3;
   return layout.survivesRegion(layout.choose({ size: 5, current: [], among: nodes })) ? 5 : 3;
 }

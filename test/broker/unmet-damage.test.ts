@@ -194,6 +194,6 @@ test("what was read an hour ago counts no longer", async () => {
   const calls = { serve: () => undefined, call: () => Promise.reject(new Error("Not asked")) };
   const scrub = new Scrub({ world, journal, host, nodeId: 1, calls });
   await cluster.until(scrub.read([{ logId: log.logId, nodeId: 1, isBest: true }]));
-  const isReadAfter = (ms: number) => ((now += ms), scrub.isRead(log));
+  const isReadAfter = (ms: number) => ((now += ms), scrub.of(log).isRead);
   expect([3_000_000, 3_000_000, 3_600_001].map(isReadAfter)).toEqual([true, true, false]);
 });

@@ -8,7 +8,7 @@ import {
   soleHoldings,
   type PlacementView,
 } from "../../src/cluster/placement.ts";
-import { votersPlan, votersWanted } from "../../src/cluster/voters.ts";
+import { votersPlan } from "../../src/cluster/voters.ts";
 import { clusterOf, do_, id, join } from "./states.ts";
 
 const nobody: ReadonlySet<number> = new Set();
@@ -305,7 +305,8 @@ describe("votersPlan()", () => {
           const staying = [...state.nodes.values()].filter((node) => !node.draining).length;
           expect([1, 3, 5]).toContain(state.controllerVoters.length);
           if (expected.length > 1 && staying >= 3) expect(voters.length).toBeGreaterThan(1);
-          if (down.size === 0) expect(state.controllerVoters).toHaveLength(votersWanted(staying));
+          const wanted = [5, 3].find((size) => staying >= size) ?? 1;
+          if (down.size === 0) expect(state.controllerVoters).toHaveLength(wanted);
         }
       }),
       { numRuns: 200 },
