@@ -11,7 +11,7 @@
 import type { SlabPool } from "../bytes/slab.ts";
 import { AppendQuota } from "../consensus/append-quota.ts";
 import type { InitialMembers, Provenance, Replica, ReplicaHost } from "../consensus/replica.ts";
-import { refusalOf, refuse, type Done, type Refusal } from "../errors.ts";
+import { refusalOf, refuse, type Done, type Fault, type Refusal } from "../errors.ts";
 import type { Journal, LogStart, Settled } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { logIndex, type LocalReplicaId } from "../quantities.ts";
@@ -243,7 +243,8 @@ export class Partition {
     consistency?: ReadConsistency,
   ): PartitionBounds | Promise<PartitionBounds | Refusal> {
     if (consistency === "linearizable") return this.#behindBarrier(() => this.bounds());
-    return isLoaded(this.replica) ? this.bounds() : this.replica.load().then(() => this.bounds());
+    if (isLoaded(this.replica)) return this.bounds();
+    return this.replica.load().then((fault) => this.#startUnknown(fault) ?? this.bounds());
   }
 
   /** What its records mean here, when it was opened with that. */
@@ -319,7 +320,7 @@ export class Partition {
     if (consistency === "linearizable") return this.#behindBarrier(() => reader.fetch(from));
     // Only the state knows whether the tier has it.
     if (offset < this.replica.logStart.offset && !isLoaded(this.replica))
-      return this.replica.load().then(() => reader.fetch(from));
+      return this.replica.load().then((fault) => this.#startUnknown(fault) ?? reader.fetch(from));
     if (offset <= this.replica.highWatermark) return reader.fetch(from);
     // Beyond the log end of a follower lies what it has not got yet.
     if (consistency === "local" && !this.leads) return nothing;
@@ -337,8 +338,8 @@ export class Partition {
   async findRecord(sought: SoughtRecord): Promise<FoundRecord | null | Refusal> {
     // The state knows what was aborted, and what lies in the tier.
     const needsState = "offset" in sought || this.replica.logStart.offset > 0;
-    if (needsState && !isLoaded(this.replica)) await this.replica.load();
-    return await this.#reader.find(sought);
+    const fault = needsState && !isLoaded(this.replica) ? await this.replica.load() : null;
+    return this.#startUnknown(fault) ?? (await this.#reader.find(sought));
   }
 
   /** Makes `before` the first readable offset; -1 is the high watermark. Durable when it resolves. */
@@ -346,7 +347,8 @@ export class Partition {
     before: number,
   ): Promise<{ readonly ok: true; readonly logStartOffset: number } | Refusal> {
     // Only the state knows what lies in the tier.
-    if (!isLoaded(this.replica)) await this.replica.load();
+    const unknown = isLoaded(this.replica) ? null : this.#startUnknown(await this.replica.load());
+    if (unknown !== null) return unknown;
     // A second voter, or a later leader, may have acknowledged records that are not committed here.
     const mayBeBehind = before === -1 || before > this.replica.highWatermark;
     if (mayBeBehind && !isAlone(this.replica)) {
@@ -442,6 +444,14 @@ export class Partition {
     this.#appendTime = Math.max(this.replica.clock(), this.#appendTime);
     stampLogAppendTime(request.batch.bytes, 0, this.#appendTime);
     return request;
+  }
+
+  /** After load(). Without its state it would call tiered records deleted, and readers would skip them for good, though the next
+   *  read of the disk may succeed. For damage, which lasts, see lacksLogStart. */
+  #startUnknown(fault: Fault | null): Refusal | null {
+    if (fault?.code !== "storage_failed") return null;
+    const { logStart, appliedIndex } = this.replica;
+    return logStart.offset > 0 && appliedIndex < logStart.index - 1 ? refusalOf(fault) : null;
   }
 
   async #behindBarrier<T>(read: () => T | Promise<T>): Promise<T | Refusal> {

@@ -1,6 +1,8 @@
 // A replica that cannot load its state does not know what lies in the tier.
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { storageFault } from "../../src/journal/disk.ts";
+import { Reading } from "../../src/journal/reading.ts";
 import { place, TieredSite } from "./tiered-site.ts";
 
 setDefaultTimeout(120_000);
@@ -26,4 +28,39 @@ test("it calls no tiered record deleted, at its own node or at its neighbour", (
   expect(site.await(Promise.all(asking))).toMatchObject(
     asking.map(() => [expect.any(Number), [{ offset: 0 }, { offset: 0 }]]),
   );
+});
+
+test("while the disk fails to read its state, it calls no tiered record deleted", () => {
+  using site = new TieredSite(1, 1);
+  site.fill(30);
+  site.untilEvicted();
+  site.run(3_000);
+  const { topicId } = site.broker.topics.named("t")!;
+  const cause = Object.assign(new Error("i/o error"), { code: "EIO" });
+  // oxlint-disable-next-line typescript/unbound-method -- it is called with its own `this`
+  const { statePart } = Reading.prototype;
+  using failing = spyOn(Reading.prototype, "statePart").mockImplementation(async function (
+    this: Reading,
+    log,
+    part,
+  ) {
+    if (log.logId.startsWith(topicId)) throw storageFault("read", cause, "none");
+    return await statePart.call(this, log, part);
+  });
+  site.restartAll();
+  const { records } = site.broker;
+  const asking = [
+    ...(["committed", "uncommitted"] as const).map((isolation) =>
+      site.read(site.broker, 0, { isolation }).catch(String),
+    ),
+    ...(["earliest", { timestamp: 0 }] as const).map(
+      async (at) => (await records.listOffsets([{ ...place, at }]))[0],
+    ),
+    records.deleteRecords("t", 0, 10),
+  ];
+  expect(site.await(Promise.all(asking))).toMatchObject(
+    asking.map(() => ({ code: "storage_failed" })),
+  );
+  failing.mockRestore();
+  site.readAll();
 });
