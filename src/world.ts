@@ -172,5 +172,37 @@ export const systemWorld: World = {
     if (typeof handle === "object" && "unref" in handle) handle.unref();
     return { cancel: () => clearTimeout(handle) };
   },
-  defer: (fn) => void setImmediate(fn),
+  defer: "Deno" in globalThis ? deferOnDeno() : (fn) => void setImmediate(fn),
 };
+
+/** While one immediate follows another, Deno 2.9 looks at its sockets only in every 61st turn (tokio's event interval), but runs
+ *  timers: work in slices made a node deaf, and it took its peers for gone. So once turns have followed each other for
+ *  `busyMsMax`, deferred work waits, in its order, for that many empty ones. They take 0.1 ms together. */
+function deferOnDeno(): World["defer"] {
+  const [busyMsMax, emptyTurns] = [2, 64];
+  const held: (() => void)[] = [];
+  /** Since when every turn has deferred something; null: the last one has not. */
+  let busySince: number | null = null;
+  let hasDeferred = false;
+  const watch = (): void => {
+    if (hasDeferred) setImmediate(watch);
+    else busySince = null;
+    hasDeferred = false;
+  };
+  const releaseAfter = (turns: number): void => {
+    if (turns > 0) setImmediate(releaseAfter, turns - 1);
+    else for (const fn of held.splice(0)) defer(fn);
+  };
+  const defer = (fn: () => void): void => {
+    const now = performance.now();
+    if (held.length > 0 || now - (busySince ?? now) > busyMsMax) {
+      if (held.push(fn) === 1) releaseAfter(emptyTurns);
+      return;
+    }
+    setImmediate(fn);
+    if (busySince === null) setImmediate(watch);
+    busySince ??= now;
+    hasDeferred = true;
+  };
+  return defer;
+}
