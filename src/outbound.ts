@@ -17,6 +17,7 @@ import { Agent as TlsAgent, request as tlsRequest } from "node:https";
 import { Buffer } from "node:buffer";
 import { BlockList, isIP } from "node:net";
 import type { Duplex } from "node:stream";
+import { sendOnce } from "./deno-resends.ts";
 import { unbracketed } from "./hosts.ts";
 import { sleep, type World } from "./world.ts";
 
@@ -183,7 +184,7 @@ export class Outbound {
               resolve({ sent, response });
             },
           );
-          boundInterim(sent).on("error", reject).end(asked.body);
+          boundInterim(sendOnce(sent)).on("error", reject).end(asked.body);
         });
       } catch (thrown) {
         if (!notConnected.has((thrown as { code?: string }).code ?? "")) throw thrown;

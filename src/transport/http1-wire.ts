@@ -8,6 +8,7 @@
 import { Agent as HttpAgent, type ClientRequest, request as httpRequest } from "node:http";
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
 import { appendPiece, lengthOf } from "../bytes/join.ts";
+import { sendOnce } from "../deno-resends.ts";
 import { Fault } from "../errors.ts";
 import { limits } from "../limits.ts";
 import type { World } from "../world.ts";
@@ -96,7 +97,7 @@ export class Http1Wire implements PeerClient {
       const post = tls === null ? httpRequest : httpsRequest;
       const length = { "content-length": String(lengthOf(parts)) };
       const options = { host, port, path, method: "POST", agent: this.#agent };
-      const request = post({ ...options, headers: { ...headers, ...length } });
+      const request = sendOnce(post({ ...options, headers: { ...headers, ...length } }));
       const fail = (why: unknown): void => {
         this.#requests.delete(request);
         reject(unreachable(this.#target, why));
