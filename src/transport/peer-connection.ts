@@ -29,7 +29,7 @@ export interface Timings {
   readonly pingMs: number;
   /** Another process may take a node's place once the present one has been silent for so long. Above pingMs. */
   readonly takeoverMs: number;
-  /** Connecting and hello take at most this. */
+  /** For connecting and hello, twice where the connection was taken; and once more for opening the lanes. */
   readonly connectMsMax: number;
   readonly backOffMsMin: number;
   readonly backOffMsMax: number;
@@ -101,6 +101,8 @@ export class PeerConnection {
   #timer: Timer | null = null;
   /** Attempts in a row in which something was reached that did not speak HTTP/2 to the end. */
   #http2Failures = 0;
+  /** One of them had no answer to its hello. Else a probe proves nothing: a proxy may pass hellos and hold lanes back. */
+  #isWorthProbing = false;
   #bootId: string | null = null;
   /** When HTTP/2 was last tried. */
   #probedAt = 0;
@@ -179,8 +181,8 @@ export class PeerConnection {
     }
     const { protocol, world } = this.#self;
     const isFallback = protocol === "auto" && this.#wire?.protocol === "HTTP/1.1";
-    if (isFallback && world.monotonic() - this.#probedAt > this.#self.timings.probeMs)
-      void this.#probe();
+    const isDue = world.monotonic() - this.#probedAt > this.#self.timings.probeMs;
+    if (isFallback && isDue && this.#isWorthProbing) void this.#probe();
   }
 
   /** Goes back to HTTP/2 where it gets through: a peer that stood still may have made it look as if it did not. */
@@ -213,9 +215,16 @@ export class PeerConnection {
     this.#askedAt = null;
     const wire = this.#newWire();
     this.#wire = wire;
-    const late = world.setTimer(timings.connectMsMax, () => wire.close());
+    const closeLate = (): Timer => world.setTimer(timings.connectMsMax, () => wire.close());
+    // A peer that is short of CPU takes many turns for a hello. Giving up makes it begin anew, and ends in HTTP/1.1.
+    let late = world.setTimer(timings.connectMsMax, () => {
+      if (wire.reached) late = closeLate();
+      else wire.close();
+    });
     try {
       const handshake = await shakeHands(wire, this.#who, { world, auth, target: this.#target });
+      late.cancel();
+      late = closeLate();
       this.#askedAt = world.monotonic();
       await this.#openLanes(wire, handshake);
       if (this.#wire !== wire || this.#state !== "connecting") return wire.close();
@@ -329,6 +338,8 @@ export class PeerConnection {
     // Something is there that HTTP/2 does not get through: then HTTP/1.1 has its turn, once, and so on.
     const isDeaf =
       wire.reached && why.code === "node_unreachable" && this.#http2Failures < http2FailuresMax;
+    if (this.#http2Failures === 0) this.#isWorthProbing = false;
+    if (this.#askedAt === null) this.#isWorthProbing = true;
     this.#http2Failures = isDeaf ? this.#http2Failures + 1 : 0;
     this.#retreat(why);
     this.#events.onFailed(why);
