@@ -82,7 +82,11 @@ export class Drivers {
   }
 
   #reached(): readonly number[] {
-    const nodes = this.#parts.broker.cluster.nodes().filter(({ state }) => state === "up");
+    const { broker, security } = this.#parts;
+    // A held node is heard, but lacks new topics and subscriptions, and lets no owner read.
+    const nodes = broker.cluster
+      .nodes()
+      .filter(({ nodeId, state }) => state === "up" && security.diskHold?.holds(nodeId) !== true);
     const staying = nodes.filter(({ maintenance }) => maintenance === "none");
     const ids = (staying.length > 0 ? staying : nodes).map(({ nodeId }) => nodeId);
     return ids.length > 0 ? ids : [this.#nodeId];

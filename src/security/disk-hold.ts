@@ -2,7 +2,7 @@
 // with old partition counts, configs and keys. So its doors send callers away, as they do at a node that was removed.
 //
 // Promise: a bad disk alone sends nobody away; a hold begins within four seconds of the missed change, and lasts until the node
-// has caught up. The other nodes are told, so that they send no Kafka client to a closed port.
+// has caught up. The other nodes are told, so that they send no Kafka client to a closed port, and drive its subscriptions.
 
 import type { Calls } from "../transport/calls.ts";
 import type { Timer, World } from "../world.ts";
@@ -46,8 +46,9 @@ export class DiskHold {
     return this.#isOn;
   }
 
-  /** Of another node, as it said last. */
+  /** Of another node as it said last. */
   holds(nodeId: number): boolean {
+    if (nodeId === this.#parts.nodeId) return this.#isOn;
     const until = this.#heldUntil.get(nodeId);
     return until !== undefined && this.#parts.world.monotonic() < until;
   }

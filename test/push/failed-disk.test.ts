@@ -1,0 +1,65 @@
+// Subscriptions whose node has a disk that has failed, so that it hears of no more changes.
+
+import { expect, spyOn, test } from "bun:test";
+import { anonymous, callerOf } from "../../src/authorize.ts";
+import { Outbound } from "../../src/outbound.ts";
+import { Push } from "../../src/push/push.ts";
+import { DiskHold } from "../../src/security/disk-hold.ts";
+import { Security } from "../../src/security/security.ts";
+import { BrokerCluster } from "../broker/broker-cluster.ts";
+import { must } from "../broker/harness.ts";
+import { loadShares } from "../shares/queue.ts";
+
+function pushAt(cluster: BrokerCluster, nodeId: number): Push {
+  const [{ world }, broker] = [cluster, cluster.broker(nodeId)];
+  const security = new Security({ world });
+  const { calls } = broker.internals;
+  const onChange = () => security.changed();
+  security.diskHold = new DiskHold({ world, calls, nodeId, cluster: broker.cluster, onChange });
+  return new Push({
+    world,
+    broker,
+    security,
+    secrets: null,
+    allow: ["127.0.0.1"],
+    showOf: () => () => "{}",
+    decode: () => Promise.resolve([]),
+  });
+}
+
+test("a node that its disk keeps behind leaves its subscriptions to the others", async () => {
+  await loadShares();
+  const cluster = await BrokerCluster.of(3);
+  const { world } = cluster;
+  const served = new Set<string>();
+  using _ = spyOn(Outbound.prototype, "send").mockImplementation(({ pathname }) => {
+    served.add(pathname.slice(1));
+    return Promise.resolve({ status: 204, headers: {}, text: "" });
+  });
+  const [push] = [1, 2, 3].map((nodeId) => pushAt(cluster, nodeId));
+  const { topics } = cluster.broker(1);
+  must(await cluster.until(topics.create({ name: "t", replicas: [[1, 2, 3]] })));
+  await world.run(1_000);
+  cluster.node(2).store.disk.failNext("append", "storage_failed");
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+
+  // For "b", node 2 ranks first.
+  const names = ["a", "b"];
+  for (const name of names) {
+    const settings = {
+      group: name,
+      topics: ["t"],
+      batch: { maxRecords: 1, lingerMs: 0 },
+      concurrency: 1,
+      retry: { attempts: null, minMs: 1, maxMs: 1 },
+      deadLetterTopic: null,
+      ordered: "none",
+      timeoutMs: 1_000,
+    } as const;
+    const [url, caller] = [`http://127.0.0.1/${name}`, callerOf(anonymous, "")];
+    const wanted = { name, url, settings, from: undefined, secret: undefined, caller };
+    await cluster.until(push.put(wanted, () => undefined));
+  }
+  await world.run(10_000);
+  expect([...served].sort()).toEqual(names);
+}, 30_000);
