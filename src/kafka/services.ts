@@ -109,18 +109,18 @@ export class Services {
   }
 
   /** A partition that nobody leads yet is elected by its first request, at whichever node. In sync are
-   *  the whole replicas whose node lives. */
+   *  the whole replicas whose node lives and serves. */
   realLeaders(topic: string, connection?: object): readonly ShownLeadership[] {
     const found = this.broker.topics.leaders(topic, connection);
     if ("ok" in found) return [];
     const { cluster, records } = this.broker;
-    const isUp = (node: number): boolean => cluster.reaches(node);
+    const { isClosed } = this.addresses;
+    const isUp = (node: number): boolean => cluster.reaches(node) && !isClosed(node);
     // Clients leave it out of their requests, and place keyless records elsewhere. A node in a minority cannot tell.
     const isOffline = (partition: number, replicas: readonly number[]): boolean =>
       replicas.filter(isUp).length < majorityOf(replicas.length) &&
       !cluster.isInMinority() &&
       records.isOffline(topic, partition);
-    const { isClosed } = this.addresses;
     const likelyLeader = (partition: number, replicas: readonly number[]): number | null => {
       const open = replicas.filter((one) => !isClosed(one));
       return open.length === 0 || isOffline(partition, replicas)
@@ -130,7 +130,7 @@ export class Services {
     return found.map(({ partition, leader, leaderEpoch, replicas, leaving, whole, readers }) => ({
       partition,
       // A dead leader is not among the brokers, and Java's admin client would wait a minute for its address.
-      ...(leader !== null && isUp(leader) && !isClosed(leader)
+      ...(leader !== null && isUp(leader)
         ? { leader, leaderEpoch }
         : { leader: likelyLeader(partition, replicas), leaderEpoch: -1 }),
       replicas,

@@ -131,7 +131,7 @@ test.each([
     const view = node.running!.broker.cluster;
     const isAlone = () => view.nodes().filter(({ state }) => state === "up").length === 1;
     while (!isAlone() || view.leaderIdOf("orders", 0) !== null) await Bun.sleep(20);
-    const body = { topics: [{ name: "orders" }, { name: "alone" }] };
+    const body = { topics: [{ name: "orders" }] };
     const { brokers, topics } = await client.ask({ name: "Metadata", version: 1, body });
     expect(brokers).toHaveLength(3);
     const [{ leaderId }] = (topics as { partitions: { leaderId: number }[] }[])[0].partitions;
@@ -152,22 +152,26 @@ test("nobody is sent to a node that its disk holds back, until it has caught up"
     const body = { topics: [{ name: "orders" }, { name: "alone" }] };
     const { brokers, topics } = (await client.ask({ name: "Metadata", version: 1, body })) as {
       brokers: { nodeId: number }[];
-      topics: { partitions: { leaderId: number }[] }[];
+      topics: { partitions: { leaderId: number; isrNodes: number[] }[] }[];
     };
     const [{ preferredReadReplica }] = partitionsIn(await client.ask(fetching("south")));
     const leaders = topics.map(({ partitions }) => partitions[0].leaderId);
-    return `${brokers.map(({ nodeId }) => nodeId).join()} ${leaders.join()} ${preferredReadReplica}`;
+    const [listed, inSync] = [
+      brokers.map(({ nodeId }) => nodeId),
+      topics[0].partitions[0].isrNodes,
+    ];
+    return `${listed.join()} ${leaders.join()} ${inSync.join()} ${preferredReadReplica}`;
   };
   const untilTold = (wanted: string, msMax?: number) =>
     until(async () => expect(await told()).toBe(wanted) === undefined, wanted, msMax);
-  await untilTold("1,2,3 1,2 2");
+  await untilTold("1,2,3 1,2 1,2,3 2");
   {
     const { cluster: verbs } = held.running!.broker;
     using _ = spyOn(verbs, "mayFallBehind").mockReturnValue(true);
     using catchUp = spyOn(verbs, "catchUp");
     catchUp.mockResolvedValue(refuse("request_timed_out", "Its disk takes no changes"));
-    await untilTold("1,3 1,-1 -1");
+    await untilTold("1,3 1,-1 1,3 -1");
   }
   // Sooner than the others would forget it.
-  await untilTold("1,2,3 1,2 2", 8_000);
+  await untilTold("1,2,3 1,2 1,2,3 2", 8_000);
 }, 60_000);
