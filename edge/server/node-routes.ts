@@ -146,13 +146,15 @@ function isReady(call: RouteContext, purpose = "writes"): HttpAnswer {
     ? "The node is stopping"
     : (status.reason ?? refusing?.detail ?? null);
   const ready = status.ready && why === null;
+  const isLetIn = security.mode !== "on" || security.unavailable(call.caller, true) === null;
   // They name topics, nodes and files.
-  const told = call.may("describe", theCluster)
-    ? { reason: why, warnings: [...broker.warnings(), ...security.warnings()] }
-    : {
-        reason: why && (refusing?.detail ?? "DESCRIBE on the cluster is needed to see why"),
-        warnings: [],
-      };
+  const told =
+    isLetIn && call.may("describe", theCluster)
+      ? { reason: why, warnings: [...broker.warnings(), ...security.warnings()] }
+      : {
+          reason: why && (refusing?.detail ?? "DESCRIBE on the cluster is needed to see why"),
+          warnings: [],
+        };
   const full = all.storageFull ? { storageFull: true } : {};
   return call.json(ready ? 200 : 503, { ready, ...told, ...full });
 }

@@ -180,11 +180,10 @@ export class Dispatcher {
     const { api, version, clientId } = head;
     const { address, signal, budget, session, handedOver: ahead } = client;
     session.admit(api, wasHeldBack);
-    const early =
-      api.since === undefined ? null : this.#services.broker.levels.refusal(api.name, api.since);
+    const { security, broker } = this.#services;
+    const early = api.since === undefined ? null : broker.levels.refusal(api.name, api.since);
     if (early !== null) throw new ConnectionEnd(early.detail);
     const { caller } = session;
-    const { security } = this.#services;
     if (version < 0) return await this.#tellVersions(head, budget);
     const { promise, resolve: handedOver } = Promise.withResolvers<void>();
     client.handedOver = promise;
@@ -229,6 +228,7 @@ export class Dispatcher {
       using _ = keepDecoded(client, read.reader);
       if (api !== produce && api !== fetch) await admission.begin(this.#slices);
       const answer = await handle(read.request, call);
+      session.admitAnswer(api);
       const throttleTimeMs = charge?.() ?? 0;
       if (answer === null) return { parts: [], release };
       const told = throttleTimeMs === 0 ? answer : { ...answer, throttleTimeMs };

@@ -224,14 +224,18 @@ export class Security {
   /** Whether the caller may do what it is about to do. Audited. */
   authorize(caller: Caller, action: Action, resource: Resource): boolean {
     if (this.#mode === "off" || resource.type === "public") return true;
-    const decision = this.#decide(caller, action, resource);
+    const describesCluster = action === "describe" && resource.type === "cluster";
+    const unavailable = this.unavailable(caller, describesCluster);
+    const byRights = this.#decide(caller, action, resource);
+    const decision = unavailable !== null && byRights.allowed ? denial(unavailable.code) : byRights;
     const enforced = this.enforces(action, resource) || decision === auditLogStays;
     if (!this.audit.has(decision))
       this.audit.decided(caller, { action, resource, enforced }, decision);
     return decision.allowed || !enforced;
   }
 
-  /** The same answer without a line in the audit log: for filtering lists, and for the first of two ways. */
+  /** For filtering lists, and for the first of two ways, once a caller was let in. Not audited. It does not ask
+   *  unavailable(): a list that was under way would come back empty, as a success. */
   allows(caller: Caller, action: Action, resource: Resource): boolean {
     if (!this.enforces(action, resource) || resource.type === "public") return true;
     return this.#decide(caller, action, resource).allowed;
@@ -331,9 +335,6 @@ export class Security {
     if (resource.type === "topic" && resource.name === auditTopic && changesSomething(action))
       return auditLogStays;
     if (this.audit.wouldFlood(caller, action)) return tooManyChanges;
-    const describesCluster = action === "describe" && resource.type === "cluster";
-    const unavailable = this.unavailable(caller, describesCluster);
-    if (unavailable !== null) return denial(unavailable.code);
     // With auth on, ended() has stopped such a caller before.
     if (this.#mode === "observe" && (caller.isRevoked() || this.world.now() >= caller.expiresAt))
       return denial("the credential was revoked or has expired");

@@ -10,6 +10,7 @@ import {
   type ResourceType,
 } from "../../src/authorize.ts";
 import { WaitRoom } from "../../src/broker/wait-room.ts";
+import { refuse } from "../../src/errors.ts";
 import { apis } from "../../src/kafka/api-table.ts";
 import { addAcls, removeAcls } from "../../src/security/acls.ts";
 import { theNode } from "../../src/security/principals.ts";
@@ -209,6 +210,20 @@ test("a fetch session is its principal's, and a waiting fetch loses its right", 
     responses: [{ partitions: [{ errorCode: 29, highWatermark: -1 }] }],
   });
   await broker.topics.delete("x-wait");
+});
+
+test("a request under way at a node that begins to send callers away is not told that it lacks a right", async () => {
+  await broker.topics.create({ name: "x-held" });
+  await using reader = await userWith(["read topic"]);
+  const topics = [{ topic: "x-held", partitions: [{ partitionMaxBytes: 1_000 }] }];
+  using enter = spyOn(WaitRoom.prototype, "enter");
+  await reader.send(requestBytes(asked("Fetch", { topics, minBytes: 1, maxWaitMs: 30_000 })));
+  await until("it waits", () => Promise.resolve(enter.mock.calls.length > 0));
+  await addAcls(security, theNode, aclsOf("another", ["read topic"]));
+  using unavailable = spyOn(security, "unavailable");
+  unavailable.mockReturnValue(refuse("shutting_down", "Its disk takes no changes"));
+  await broker.topics.delete("x-held");
+  expect(await reader.frame()).toBeNull();
 });
 
 test("a pattern brings a member the topics that it may describe, also later", async () => {

@@ -71,8 +71,8 @@ test.each([
   await world.run(25_000);
   expect(security.unavailable(anonymous)?.code === "shutting_down").toBe(refuses);
   const admin = callerOf({ ...theNode, principal: "User:admin" }, "");
-  expect(security.allows(admin, "alter", theCluster)).toBe(!refuses);
-  expect(security.allows(admin, "describe", theCluster)).toBe(true);
+  expect(security.authorize(admin, "alter", theCluster)).toBe(!refuses);
+  expect(security.authorize(admin, "describe", theCluster)).toBe(true);
   expect(await security.authenticate("unknown", "")).toMatchObject({
     code: refuses ? "security_metadata_stale" : "authentication_failed",
   });

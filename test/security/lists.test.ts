@@ -1,6 +1,7 @@
 // What a caller may not describe is in no list, no count and no refusal.
 
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
+import { refuse } from "../../src/errors.ts";
 import { startSecureNode } from "./secure-node.ts";
 
 const node = await startSecureNode();
@@ -39,6 +40,22 @@ test.each([
 });
 
 const json = async (path: string) => await (await node.send(key, `GET ${path}`)).json();
+
+test.each(["/v1/groups", "/v1/groups/m1/offsets"])(
+  "%s hides nothing because the node has begun to send callers away meanwhile",
+  async (path) => {
+    const { security } = node;
+    const whole = await json(path);
+    using unavailable = spyOn(security, "unavailable");
+    const allows = security.allows.bind(security);
+    using filter = spyOn(security, "allows");
+    filter.mockImplementation((...right) => {
+      unavailable.mockReturnValue(refuse("shutting_down", "Its disk takes no changes"));
+      return allows(...right);
+    });
+    expect(await json(path)).toEqual(whole);
+  },
+);
 
 test("pages and totals count only what is shown, and configs need their own right", async () => {
   expect(await json("/v1/cluster/partitions")).toMatchObject({ total: 2 });

@@ -124,6 +124,15 @@ export class Session {
     if (ended !== null) throw new ConnectionEnd(ended.detail);
   }
 
+  /** Throws ConnectionEnd if the node has begun to send callers away since admit(). It denies every right then, and clients give up
+   *  for good at an answer that says so. */
+  admitAnswer(api: Api): void {
+    const { security } = this.#logins;
+    if (security.mode !== "on" || api.beforeLogin) return;
+    const unavailable = security.unavailable(this.#caller);
+    if (unavailable !== null) throw new ConnectionEnd(unavailable.detail);
+  }
+
   /** Begins a login. Kafka's error code. */
   handshake(name: string, framing: Framing): number {
     const mechanism = this.#refuseHandshake(name, framing) ?? this.#find(name);
