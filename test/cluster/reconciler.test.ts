@@ -7,6 +7,9 @@ import { Reconciler, type ReconcilerParts } from "../../src/cluster/reconciler.t
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { clusterOf, do_, id } from "./states.ts";
 
+const listen = () => () => undefined;
+const none = () => [];
+
 test("a replica waits its turn again at the next move, also if it has led the last one", async () => {
   const world = new VirtualWorld(1);
   const state = clusterOf([null, null, null, null, null]);
@@ -17,8 +20,6 @@ test("a replica waits its turn again at the next move, also if it has led the la
   const move = (expected: number[], nodes: number[]) =>
     do_(state, { kind: "assignReplicas", topicId, changes: [{ partition: 0, nodes, expected }] });
   const wake = mock(async () => null);
-  const listen = () => () => undefined;
-  const none = () => [];
   let replica: object | null = null;
   const parts = {
     world,

@@ -145,8 +145,9 @@ test.concurrent("a preview shows records behind their transforms, and writes not
 test.concurrent(
   "a preview shows decimals as the topic will have them, digit for digit",
   async () => {
+    const prices = { "connector.class": "prices" };
     const shown = async (more: object) => {
-      const config = { "connector.class": "prices", ...more };
+      const config = { ...prices, ...more };
       return (await ask("POST /v1/connectors/preview", { config })).json["items"];
     };
     expect(await shown({})).toMatchObject([{ value: { short: "BOI=" } }]);

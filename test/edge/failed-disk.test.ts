@@ -64,8 +64,8 @@ test("a node that sends callers away is not ready for reads, and can be asked fo
   const { world } = cluster;
   const { broker, slabs } = cluster.node(2);
   const security = new Security({ world });
-  const catchUp = async () => refuse("request_timed_out", "No majority");
-  holdBy(security, { mayFallBehind: () => true, catchUp, nodes: () => [] });
+  const late = refuse("request_timed_out", "No majority");
+  holdBy(security, { mayFallBehind: () => true, catchUp: async () => late, nodes: () => [] });
   const door = createDoor({ broker, slabs, world, options: { security } });
   const ask = (path: string, init?: RequestInit) =>
     cluster.until(door.fetch(new Request(`http://localhost${path}`, init)));

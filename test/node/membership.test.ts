@@ -142,7 +142,8 @@ test("a folder that began a cluster of its own does not bring that one's level t
       throw new Error(`It tells level ${levels.committed?.level}`);
     },
   };
-  const fetch = () => Promise.resolve(Response.json({ nodes: [{ peer: "b:7490" }] }));
+  const nodes = [{ peer: "b:7490" }];
+  const fetch = () => Promise.resolve(Response.json({ nodes }));
   const node = startNode({
     storage: { dir },
     version: "0.3.0",

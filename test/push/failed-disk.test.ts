@@ -11,7 +11,7 @@ import { must } from "../broker/harness.ts";
 import { loadShares } from "../shares/queue.ts";
 
 function pushAt(cluster: BrokerCluster, nodeId: number): Push {
-  const [{ world }, broker] = [cluster, cluster.broker(nodeId)];
+  const [{ world }, broker] = [cluster, cluster.node(nodeId).broker];
   const security = new Security({ world });
   const { calls } = broker.internals;
   const onChange = () => security.changed();

@@ -30,7 +30,7 @@ test.each([
 
 test("regions that name the same bucket get one store", () => {
   const { stores } = parseTier(["s3://a", "eu=s3://a", "us=s3://a?endpoint=http://us"], env);
-  expect(stores.get("eu")).toBe(stores.get("")!);
+  expect(stores.get("eu")).toBe(stores.get(""));
   expect(stores.get("us")).not.toBe(stores.get("")!);
 });
 

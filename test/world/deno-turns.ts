@@ -8,13 +8,13 @@ import { nextTurn, systemWorld as world } from "../../src/world.ts";
 const server = createServer((socket) => socket.on("data", (bytes) => socket.write(bytes)));
 await once(server.listen(0, "127.0.0.1"), "listening");
 const socket = connect((server.address() as AddressInfo).port, "127.0.0.1");
-let trips = 0;
+const echo = { trips: 0 };
 await once(socket, "connect");
-socket.on("data", () => ++trips < 5 && socket.write("x")).write("x");
+socket.on("data", () => ++echo.trips < 5 && socket.write("x")).write("x");
 
 const ran: number[] = [];
 let slices = 0;
-for (; trips < 5; slices += 1) {
+for (; echo.trips < 5; slices += 1) {
   const slice = slices;
   world.defer(() => ran.push(2 * slice));
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3);
