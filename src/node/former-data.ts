@@ -14,7 +14,13 @@ import { isThere } from "../file-presence.ts";
 import { ballastName } from "../journal/disk.ts";
 import { syncFile, syncFolder } from "../journal/file-sync.ts";
 import { walNumber } from "../journal/wal.ts";
-import { identityFile, journalFolder, metadataCopyFile, readModelFile } from "./data-folder.ts";
+import {
+  identityFile,
+  journalFolder,
+  lossFile,
+  metadataCopyFile,
+  readModelFile,
+} from "./data-folder.ts";
 
 /** Whether the folder has a journal that may hold something. Throws where the disk does not tell. */
 export function hasJournal(dir: string): boolean {
@@ -27,6 +33,8 @@ export const setFormerAside = (dir: string, now: number): string | null =>
   setAside(dir, now, (kept) => {
     moveDerived(dir, kept);
     renameSync(journalFolder(dir), journalFolder(kept));
+    // Else the start would fence the producers of the cluster that it joins.
+    if (isThere(lossFile(dir))) renameSync(lossFile(dir), lossFile(kept));
   });
 
 /** The same, but the journal stays too, to be salvaged where it is: a start that found none after a crash would keep nothing. */

@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 
+import { journalFolder, lossFile } from "../../src/node/data-folder.ts";
 import { setFormerAside } from "../../src/node/former-data.ts";
 import { startNode, type RunningNode } from "../../src/node/node.ts";
 import { setAsideIn } from "../../src/node/set-aside.ts";
@@ -65,6 +66,18 @@ test("consume --file prints a journal and a file that were set aside, and opens 
     rmSync(dir, { recursive: true });
   }
 }, 60_000);
+
+test("a loss whose transactions were not ended goes aside with its journal", () => {
+  const dir = mkdtempSync(join(tmpdir(), "rivulet-aside-"));
+  try {
+    mkdirSync(join(journalFolder(dir), "segments"), { recursive: true });
+    writeFileSync(lossFile(dir), "[]");
+    expect(readdirSync(setFormerAside(dir, 0)!)).toContain(basename(lossFile(dir)));
+    expect(readdirSync(dir)).toEqual(["set-aside"]);
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
+});
 
 test("unconfirmed records can be read, warn nobody, and are bounded by size and age", async () => {
   const dir = mkdtempSync(join(tmpdir(), "rivulet-aside-"));
