@@ -88,6 +88,6 @@ async function clusterOf(client: Client): Promise<Neighbours | null> {
 
 function clusterText({ nodes, down }: Neighbours): string {
   if (nodes === 1) return "alone";
-  const away = down.length === 0 ? "all are up" : `DOWN: ${down.join(", ")}`;
+  const away = down.length === 0 ? "all are up" : `DOWN: node ${down.join(", node ")}`;
   return `${nodes} nodes, ${away}`;
 }

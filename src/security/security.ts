@@ -370,7 +370,7 @@ const stale = refuse(
 );
 const heldByDisk = refuse(
   "shutting_down",
-  "This node's disk takes no changes, so it has missed one to the cluster's metadata: ask another node",
+  "This node has missed a change of the cluster's metadata because its disk took none, and has not caught up: ask another node",
   { retryAfterMs: 1_000 },
 );
 const unaudited = refuse(
