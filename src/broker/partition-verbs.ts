@@ -6,7 +6,7 @@
 
 import type { LeaderAck } from "../consensus/acknowledgements.ts";
 import { deposed } from "../consensus/replica-faults.ts";
-import { codes, refuse, type Code, type Refusal } from "../errors.ts";
+import { codes, refusalOf, refuse, type Code, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import type { Ruling } from "../partition/aborted-transactions.ts";
 import type {
@@ -281,9 +281,11 @@ export const verbs = {
     run: async (partition, { request, changesNothing }, origin) => {
       if (!changesNothing) partition.origins.count(origin);
       // With others it waits for no election: who asked may have asked the next leader meanwhile, and gone on.
-      const { ready, members } = partition.replica;
-      const led = ready || members.voters.length > 1 ? null : await partition.warm();
-      if (led?.ok === false) return led;
+      const { replica } = partition;
+      if (!replica.ready && replica.members.voters.length <= 1) {
+        const led = await replica.leader(soleElectionMs).catch(refusalOf);
+        if (typeof led !== "number") return led;
+      }
       return partition.records?.ask(request) ?? refuse("invalid_request", "Nobody coordinates it");
     },
   }),
@@ -295,6 +297,9 @@ export const verbs = {
     run: (partition, { toNode }) => partition.transfer(toNode),
   }),
 } as const;
+
+/** Then clients have given up, and a disk that hangs would have every retry held, ms. */
+const soleElectionMs = 30_000;
 
 /** Kinds of requests to groups that wait for other members. */
 const parked: ReadonlySet<string> = new Set(["joinGroup", "syncGroup"]);

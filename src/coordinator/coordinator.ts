@@ -50,6 +50,9 @@ import { StateTable, type Changes } from "./state-table.ts";
 const confirmMs = 5_000;
 /** After a batch that could not be written: how soon the machine tries to take over again, ms. */
 const resumeMs = 100;
+/** A batch that is not committed after so long counts as failed at the next request, ms. Clients have given up by then, and no
+ *  quota counts what waits here: their retries would fill the memory while a disk hangs. */
+const commitMsMax = 30_000;
 /** A log is cut when it has so many bytes at least ... */
 const logBytesMin = 8 * 1024 * 1024;
 /** ... and so many times those of the states: each cut makes every replica write them. */
@@ -77,6 +80,8 @@ interface Encoded<T extends MachineTypes> extends LogRecord {
 /** A batch on its way. */
 interface Written<T extends MachineTypes> {
   readonly baseOffset: number;
+  /** Monotonic ms. */
+  readonly at: number;
   readonly changes: Changes<T["state"]>;
   /** What was decided on it and may leave behind it. */
   readonly behind: Effects<T>[];
@@ -178,6 +183,8 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
   #moment(): Moment<T> | Refusal {
     const partition = this.#partition;
     if (partition === null) return notLeading;
+    const oldestAt = this.#written[0]?.at ?? Infinity;
+    if (this.#parts.world.monotonic() - oldestAt > commitMsMax) this.#fail(uncommitted);
     if (this.#memory === null) this.#takeOver();
     if (this.#memory === null) return notReady;
     return { ...this.#now(partition), memory: this.#memory };
@@ -271,6 +278,7 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
     const partition = this.#partition!;
     const written: Written<T> = {
       baseOffset: partition.bounds().logEndOffset,
+      at: this.#parts.world.monotonic(),
       changes,
       behind: [],
     };
@@ -421,6 +429,7 @@ const startsOver = refuse(
 const notReady = refuse("coordinator_load_in_progress", "The coordinator is about to take over", {
   retryAfterMs: resumeMs,
 });
+const uncommitted = { ...notReady, detail: "The coordinator's records were not stored in time" };
 
 function* encodedStates<T extends MachineTypes>(
   machine: Machine<T>,

@@ -60,7 +60,7 @@ export interface AppendRequest {
   readonly idempotency?: Idempotency;
   /** message.timestamp.type is LogAppendTime: the leader stamps its time into the batch. */
   readonly stampTime?: boolean;
-  /** The node's own records, few and small: they are not refused where others have to wait for room. */
+  /** The node's own records: they are not refused where others have to wait for room. Coordinators bound theirs by time. */
   readonly isOwn?: boolean;
   /** acks=all is refused with not_enough_replicas while fewer voters are in sync. */
   readonly minInsyncReplicas?: number;

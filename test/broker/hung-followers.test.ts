@@ -2,6 +2,7 @@
 
 import { expect, test } from "bun:test";
 import type { Broker } from "../../src/broker/broker.ts";
+import "../../src/groups/machine.ts";
 import { batchOf } from "./batches.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
@@ -31,3 +32,28 @@ test.each(Object.keys(requests))(
   },
   60_000,
 );
+
+test("a coordinator does not hold every retry, and goes on afterwards", async () => {
+  const cluster = await BrokerCluster.of(3);
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t" })));
+  const { topicId } = cluster.broker(1).topics.named("t")!;
+  const { nodeId } = must(await cluster.until(cluster.broker(1).groups.coordinatorOf("g")));
+  const commit = (offset: number) => {
+    const who = { groupId: "g", memberId: "", generation: -1, instanceId: null, knowsEpochs: true };
+    const partitions = [{ partition: 0, offset, leaderEpoch: -1, metadata: "" }];
+    const topics = [{ topic: "t", topicId, partitions }];
+    const { groups } = cluster.broker(nodeId);
+    return groups.ask({ kind: "commitOffsets", ...who, topics }, { where: "here" });
+  };
+  must(await cluster.until(commit(1)));
+  for (const node of cluster.nodes) if (node.nodeId !== nodeId) node.diskMs.append = 60_000;
+  const first = commit(2);
+  await cluster.world.run(31_000);
+  expect(await cluster.until(Promise.all([first, commit(3)]), 1_000)).toMatchObject([
+    { code: "coordinator_load_in_progress", sideEffects: "unknown" },
+    { code: "coordinator_load_in_progress", sideEffects: "none" },
+  ]);
+  for (const node of cluster.nodes) node.diskMs.append = 0;
+  await cluster.world.run(31_000);
+  must(await cluster.until(commit(4)));
+}, 60_000);

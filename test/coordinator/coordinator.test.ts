@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 
+import { verbs } from "../../src/broker/partition-verbs.ts";
 import { Coordinator } from "../../src/coordinator/coordinator.ts";
 import { Fault, refuse, reportUnexpected } from "../../src/errors.ts";
 import type { Partition } from "../../src/partition/partition.ts";
@@ -35,6 +36,13 @@ test("a restart folds the same states, and leases begin anew", async () => {
   expect([...bench.coordinator.states.keys()]).toEqual(["a", "c"]);
   await bench.world.run(leaseMs + 100);
   expect([...bench.coordinator.states.keys()]).toEqual([]);
+});
+
+test("a request does not wait for ever for a sole voter whose disk hangs at its election", async () => {
+  const { world, journal, partition } = new CoordinatorBench(locks);
+  journal.flushMs = 600_000;
+  const asked = verbs.coordinate.run(partition, { request: ownerOf("door"), changesNothing: true });
+  expect(await world.until(asked)).toMatchObject({ code: "request_timed_out" });
 });
 
 describe("when a batch cannot be written", () => {
