@@ -13,6 +13,7 @@ import { assert } from "../assert.ts";
 import { Fault, type Refusal } from "../errors.ts";
 import { Levels } from "../levels.ts";
 import { connectionsMax } from "../sockets/connections-max.ts";
+import { WakingTime } from "../waking-time.ts";
 import type { Timer, World } from "../world.ts";
 import { ChunkPool } from "./chunk-pool.ts";
 import { checkedBytesOf } from "./packet.ts";
@@ -79,6 +80,7 @@ class Http2Transport implements Transport {
   readonly #tls: PeerTls | null;
   readonly #self: Self;
   readonly #door: PeerRoutes;
+  readonly #awake: WakingTime;
   readonly #links = new Map<number, PeerLink>();
   readonly #counts = {
     packets_sent: 0,
@@ -111,13 +113,12 @@ class Http2Transport implements Transport {
     const pool = new ChunkPool();
     const onRefused = options.onRefused ?? (() => undefined);
     const levels = options.levels ?? new Levels();
-    const who = { nodeId, clusterId, bootId, levels };
-    this.#self = { world, ...who, auth, log, pool, timings, protocol, onRefused };
+    this.#awake = new WakingTime({ tickMs, nowMs: world.monotonic() });
+    const awakeMs = (): number => this.#awake.at(world.monotonic());
+    const shared = { world, awakeMs, nodeId, clusterId, bootId, levels, auth, log };
+    this.#self = { ...shared, pool, timings, protocol, onRefused };
     this.#door = new PeerRoutes({
-      world,
-      ...who,
-      auth,
-      log,
+      ...shared,
       controlAckMs: timings.stallMs / 10,
       takeoverMs: timings.takeoverMs,
       authority: options.invitations === undefined ? null : (tls?.ca ?? null),
@@ -299,6 +300,7 @@ class Http2Transport implements Transport {
   }
 
   #tick(): void {
+    this.#awake.tick(this.#options.world.monotonic());
     this.#ticker = this.#options.world.setTimer(tickMs, () => {
       for (const link of this.#links.values()) link.tick();
       this.#door.tick();

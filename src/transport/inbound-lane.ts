@@ -25,6 +25,7 @@ const unreadAckBytesMax = 32_768;
 
 export interface InboundLaneOptions {
   readonly world: World;
+  readonly awakeMs: () => number;
   readonly lane: Lane;
   readonly from: number;
   readonly receiver: LaneReceiver;
@@ -48,6 +49,7 @@ export class InboundLane {
   #ackTimer: Timer | null = null;
   #ackedBytes = 0;
   #heardAt: number;
+  #heardAtAwake: number;
   #busy = false;
   #ended = false;
 
@@ -56,6 +58,7 @@ export class InboundLane {
     this.lane = options.lane;
     this.from = options.from;
     this.#heardAt = options.world.monotonic();
+    this.#heardAtAwake = options.awakeMs();
   }
 
   get ended(): boolean {
@@ -66,8 +69,13 @@ export class InboundLane {
     return this.#options.receiver.arriving;
   }
 
-  /** How long nothing came, ms. */
+  /** How long nothing came while this node was awake to hear it, ms. */
   get silentMs(): number {
+    return this.#options.awakeMs() - this.#heardAtAwake;
+  }
+
+  /** With this node's pauses, ms: what was heard before one does not show that its sender still lives. */
+  get sinceHeardMs(): number {
     return this.#options.world.monotonic() - this.#heardAt;
   }
 
@@ -140,6 +148,7 @@ export class InboundLane {
 
   #take(chunk: Uint8Array): void {
     this.#heardAt = this.#options.world.monotonic();
+    this.#heardAtAwake = this.#options.awakeMs();
     const wrong = this.#options.receiver.push(chunk);
     if (wrong !== null) return this.end(wrong);
     if (this.#acks === null) return;

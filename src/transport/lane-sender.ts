@@ -30,6 +30,8 @@ export interface LaneSenderOptions {
   readonly seed: number;
   readonly pool: ChunkPool;
   readonly now: () => number;
+  /** Without this node's pauses. Not for trips: one that is measured too short would make a far peer near for good. */
+  readonly awakeMs: () => number;
   readonly defer: (fn: () => void) => void;
   /** Takes bytes that stay as they are until they are acknowledged. */
   readonly write: (bytes: Uint8Array) => void;
@@ -85,6 +87,7 @@ export class LaneSender {
   #sentBytes = 0;
   #ackedBytes = 0;
   #ackedAt = 0;
+  #ackedAtAwake = 0;
   #ackedLateAt = -Infinity;
 
   constructor(options: LaneSenderOptions) {
@@ -117,7 +120,7 @@ export class LaneSender {
 
   /** How long nothing was acknowledged although something is under way, ms. */
   get stalledMs(): number {
-    return Math.min(this.waitingMs, this.#options.now() - this.#ackedAt);
+    return Math.min(this.waitingMs, this.#options.awakeMs() - this.#ackedAtAwake);
   }
 
   /** How long ago bytes were acknowledged that had stood in a queue, ms. */
@@ -158,7 +161,7 @@ export class LaneSender {
   acked(bytes: number): boolean {
     if (!(bytes >= this.#ackedBytes && bytes <= this.#sentBytes)) return false;
     if (bytes > this.#ackedBytes) {
-      this.#ackedAt = this.#options.now();
+      this.#noteProgress();
       if (this.waitingMs > lateMs) this.#ackedLateAt = this.#ackedAt;
     }
     this.#ackedBytes = bytes;
@@ -328,10 +331,15 @@ export class LaneSender {
     if (this.#closed || this.#chunk === null || this.#emitted === this.#filled) return;
     const bytes = this.#chunk.subarray(this.#emitted, this.#filled);
     this.#emitted = this.#filled;
-    if (this.outstandingBytes === 0) this.#ackedAt = this.#options.now();
+    if (this.outstandingBytes === 0) this.#noteProgress();
     this.#sentBytes += bytes.length;
     this.#written.push({ end: this.#sentBytes, at: this.#options.now(), chunk: null });
     this.#options.write(bytes);
+  }
+
+  #noteProgress(): void {
+    this.#ackedAt = this.#options.now();
+    this.#ackedAtAwake = this.#options.awakeMs();
   }
 }
 

@@ -23,7 +23,7 @@ import { StripedWire, stripesOf } from "./stripes.ts";
 import type { Lane } from "./transport.ts";
 
 export interface Timings {
-  /** No acknowledgement for so long while something is under way: broken. Outlives a pause of the machine. */
+  /** No acknowledgement for so long while something is under way: broken. In waking time; outlives a pause of the peer. */
   readonly stallMs: number;
   /** A silent lane says something after so long. */
   readonly pingMs: number;
@@ -55,6 +55,8 @@ export type Protocol = "auto" | "http2" | "http1";
 /** What all connections of a node share. */
 export interface Self {
   readonly world: World;
+  /** The clock of the watchdogs (waking-time.ts). */
+  readonly awakeMs: () => number;
   readonly nodeId: number;
   readonly clusterId: string;
   readonly bootId: string;
@@ -246,7 +248,7 @@ export class PeerConnection {
   }
 
   async #openLanes(wire: PeerClient, handshake: Handshake): Promise<void> {
-    const { world, pool } = this.#self;
+    const { world, awakeMs, pool } = this.#self;
     const opened = await Promise.all(
       this.lanes.map(async (lane) => {
         // Between the answer's head and the sender there may be an acknowledgement: of nothing.
@@ -270,6 +272,7 @@ export class PeerConnection {
           seed: seedOf(handshake.transcript, lane),
           pool,
           now: () => world.monotonic(),
+          awakeMs,
           defer: (fn) => world.defer(fn),
           write: (bytes) => striped.write(bytes),
         });

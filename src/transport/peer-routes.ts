@@ -47,6 +47,7 @@ export interface StrangersCall {
 
 export interface PeerRoutesOptions {
   readonly world: World;
+  readonly awakeMs: () => number;
   readonly nodeId: number;
   readonly clusterId: string;
   readonly bootId: string;
@@ -85,8 +86,8 @@ interface Session {
 
 /** A session without lanes is forgotten after this. */
 const sessionMs = 10_000;
-/** A lane of which nothing is heard, not even a ping, is over. Five pings, and above any pause of a machine. */
-export const silenceMsMax = 10_000;
+/** A lane of which nothing is heard, not even a ping, is over. Five pings, and above the usual pauses of a peer. */
+const silenceMsMax = 10_000;
 /** Processes of one node whose end is remembered. */
 const replacedMax = 16;
 /** A stranger chooses the node id and the cluster's name in a refusal. */
@@ -336,7 +337,7 @@ export class PeerRoutes {
    *  process that has ended are closed or hung up; those of a machine that is gone are silent. */
   #occupied({ from, bootId }: HelloRequest): Refusal | null {
     const isHeard = (lane: InboundLane): boolean =>
-      lane.from === from && lane.silentMs < this.#options.takeoverMs && !lane.hasHungUp();
+      lane.from === from && lane.sinceHeardMs < this.#options.takeoverMs && !lane.hasHungUp();
     if (this.#processes.get(from) === bootId || ![...this.#inbound].some(isHeard)) return null;
     const detail = `Cannot open lane: another process still runs as node ${from}`;
     const refused = refuse("precondition_failed", detail);
@@ -353,7 +354,7 @@ export class PeerRoutes {
   }
 
   #inboundLane({ hello, transcript }: Session, lane: Lane): InboundLane {
-    const { world, log, onPacket, onLanes } = this.#options;
+    const { world, awakeMs, log, onPacket, onLanes } = this.#options;
     const { from } = hello;
     const receiver = new LaneReceiver({
       name: `${lane} of node ${from}`,
@@ -362,6 +363,7 @@ export class PeerRoutes {
     });
     const inbound: InboundLane = new InboundLane({
       world,
+      awakeMs,
       lane,
       from,
       receiver,

@@ -32,6 +32,7 @@ test("a far lane that moves slowly is not stuck", () => {
     seed: 1,
     pool: new ChunkPool(),
     now: () => now,
+    awakeMs: () => now,
     defer: (fn) => fn(),
     write: () => undefined,
   });
@@ -42,7 +43,13 @@ test("a far lane that moves slowly is not stuck", () => {
 
 test("a lane that waits behind another is not stalled, one that is overtaken is", () => {
   let now = 0;
-  const options = { seed: 1, pool: new ChunkPool(), now: () => now, write: () => undefined };
+  const options = {
+    seed: 1,
+    pool: new ChunkPool(),
+    now: () => now,
+    awakeMs: () => now,
+    write: () => undefined,
+  };
   const lanes = [0, 1].map(() => new LaneSender({ ...options, defer: (fn) => fn() }));
   const [append, call] = lanes;
   append.push(textPacket("", [new Uint8Array(MiB)]), MiB);

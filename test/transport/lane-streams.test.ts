@@ -44,6 +44,7 @@ function stream(options: Partial<LaneSenderOptions> = {}): Stream {
       seed,
       pool: new ChunkPool(),
       now: () => own.now,
+      awakeMs: () => own.now,
       defer: (fn) => void deferred.push(fn),
       write: (bytes) => void writes.push(bytes.slice()),
       windowBytes: 1e9,

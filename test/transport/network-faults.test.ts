@@ -119,8 +119,7 @@ describe("lanes through a network that", () => {
   });
 
   test("brings appends and nothing behind them keep the lane of calls open", async () => {
-    let aheadMs = 0;
-    const world = { ...systemWorld, monotonic: () => systemWorld.monotonic() + aheadMs };
+    const world = new StillWorld();
     const a = await startNode(1, { timings: { pingMs: Infinity } });
     const b = await startNode(2, { world });
     ends.push(
@@ -132,10 +131,10 @@ describe("lanes through a network that", () => {
     );
     a.transport.setPeers([addressed(b)]);
     await until(() => a.told.events.includes("up 2"), "node 2 to be up");
-    aheadMs += 6_000;
+    world.advance(6_000);
     a.transport.send(2, "append", textPacket("append"));
     await until(() => b.told.heads().includes("append"), "the append");
-    aheadMs += 4_001;
+    world.advance(4_500);
     await until(() => a.told.events.lastIndexOf("up 2") > 0, "silent lanes to be opened anew");
     expect(a.told.events).not.toContain("broken 2 call");
   });

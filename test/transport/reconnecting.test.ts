@@ -1,4 +1,4 @@
-// How long a node waits for a connection, and when it leaves HTTP/1.1. The caller's clock stands until a test moves it.
+// How long a node waits for a peer, and when it leaves HTTP/1.1. The caller's clock stands until a test moves it.
 
 import { afterEach, expect, mock, spyOn, test } from "bun:test";
 import { Http2Wire } from "../../src/transport/http2-wire.ts";
@@ -7,8 +7,9 @@ import { PeerRoutes } from "../../src/transport/peer-routes.ts";
 import { lanes, lanesByConnection } from "../../src/transport/transport.ts";
 import { until } from "../world/real-time.ts";
 import { StillWorld } from "../world/virtual-world.ts";
-import { addressed } from "./conformance.ts";
+import { addressed, connected, introduce } from "./conformance.ts";
 import { type LoggedMember, startNode } from "./http2-nodes.ts";
+import { textPacket } from "./recorder.ts";
 
 const { connectMsMax } = defaultTimings;
 const answer = Reflect.get(PeerRoutes.prototype, "answer");
@@ -78,4 +79,23 @@ test("HTTP/1.1 is kept behind a proxy that lets a hello pass by HTTP/2, but no l
   const hellos = spyOn(Http2Wire.prototype, "ask");
   world.advance(2 * defaultTimings.probeMs);
   expect(hellos).toHaveBeenCalledTimes(0);
+});
+
+test("nodes whose machine has stood still keep their lanes", async () => {
+  const world = new StillWorld();
+  const nodes = [await startNode(1, { world }), await startNode(2, { world })];
+  started.push(...nodes);
+  introduce(nodes);
+  await connected(nodes);
+  const [sender, receiver] = nodes;
+  sender.transport.send(2, "append", textPacket("unacknowledged"));
+  await until(() => receiver.told.heads().length > 0, "the packet");
+  const monotonic = world.monotonic.bind(world);
+  spyOn(world, "monotonic").mockImplementation(() => monotonic() + 60_000);
+  expect(sender.transport.links()[0].appendStalledMs).toBeLessThanOrEqual(1_000);
+  world.advance(500);
+  expect(nodes.map(({ transport }) => transport.metrics())).toMatchObject([
+    { lanes_broken: 0, lanes_inbound: lanes.length },
+    { lanes_broken: 0, lanes_inbound: lanes.length },
+  ]);
 });

@@ -5,14 +5,13 @@
 //                         ^                                                                            |
 //                         +-------------------------------- heartbeat -------------------------------------+
 //
-// Silence is measured in this node's own waking time: while this process (or its machine) stood still, nobody can be
-// blamed for not having been heard. A tick that comes late counts as two ticks at most, so whatever arrived meanwhile
-// is heard before anybody is declared silent.
+// Silence is measured in this node's own waking time, so whatever arrived during a pause is heard before anybody is declared silent.
 //
 // Promise: pure, told the time; O(peers) a tick. A live node is never declared silent because of a pause of up to
 // silentMs - 2 heartbeats, on either side. Left to others: sending (node-heartbeats.ts), sums of leaderships
 // (leader-table.ts), what the replicas do about it (host).
 
+import { WakingTime } from "../../waking-time.ts";
 import type { Heartbeat, LedSum } from "./heartbeat.ts";
 import { RoundTrips, timeoutMs } from "./round-trips.ts";
 
@@ -20,8 +19,6 @@ import { RoundTrips, timeoutMs } from "./round-trips.ts";
 export const heartbeatMs = 150;
 /** A node that was not heard for this long, in waking time, is taken for gone, ms; a far one after five trips. */
 export const silentMs = timeoutMs("silence");
-/** A tick that comes later than this has been a stall of our own; the rest of it counts for nothing. */
-const wakingMsMax = 2 * heartbeatMs;
 /** Longer than any silence that is waited out, shorter than clocks may differ. */
 const recentMsMax = 30_000;
 /** Differing sums must last this many heartbeats before they are asked about: leaders change while heartbeats travel.
@@ -97,9 +94,7 @@ export class FailureDetector {
   readonly trips = new RoundTrips();
   readonly #bootId: number;
   readonly #peers = new Map<number, Peer>();
-  /** Waking time, ms, and when it was counted last. */
-  #awake = 0;
-  #countedAt: number;
+  readonly #awake: WakingTime;
   #sequence = 0;
   /** Peers that were active at the last tick. */
   #reachedCount = 0;
@@ -114,7 +109,7 @@ export class FailureDetector {
   constructor({ bootId, nowMs, uptimeMs = nowMs }: FailureDetectorOptions) {
     this.#startedAtUptime = uptimeMs;
     this.#bootId = bootId;
-    this.#countedAt = nowMs;
+    this.#awake = new WakingTime({ tickMs: heartbeatMs, nowMs });
   }
 
   get bootId(): number {
@@ -142,10 +137,8 @@ export class FailureDetector {
 
   /** Once each heartbeatMs: time for heartbeats to every peer. Whoever was not heard for too long is silent now. */
   tick(nowMs: number, uptimeMs = nowMs): DetectorActions {
-    this.#awake = this.#awakeAt(nowMs);
-    this.#countedAt = nowMs;
     this.#sequence += 1;
-    this.#sentAt[this.#sequence % sentKept] = this.#awake;
+    this.#sentAt[this.#sequence % sentKept] = this.#awake.tick(nowMs);
     this.#sentAtMs[this.#sequence % sentKept] = nowMs;
     this.#sentAtUptime[this.#sequence % sentKept] = uptimeMs;
     this.#reachedCount = [...this.#peers.keys()].filter((node) => this.active(node, nowMs)).length;
@@ -154,7 +147,7 @@ export class FailureDetector {
 
   /** Between ticks too: whoever was not heard for too long is silent now. */
   expire(nowMs: number): DetectorActions {
-    const awake = this.#awakeAt(nowMs);
+    const awake = this.#awake.at(nowMs);
     const silent: number[] = [];
     for (const [node, peer] of this.#peers) {
       if (!peer.live || awake - peer.heardAt < this.#silenceMs(node)) continue;
@@ -169,7 +162,7 @@ export class FailureDetector {
     let first = Infinity;
     for (const [node, { live, heardAt }] of this.#peers)
       if (live) first = Math.min(first, heardAt + this.#silenceMs(node));
-    return first - this.#awakeAt(nowMs);
+    return first - this.#awake.at(nowMs);
   }
 
   /** The heartbeat for a peer, after tick(). `led`: what this node leads there. */
@@ -203,7 +196,7 @@ export class FailureDetector {
     if (peer === undefined) return noActions;
     const sameBoot = peer.heartbeat?.bootId === heartbeat.bootId;
     if (sameBoot && heartbeat.sequence <= peer.heartbeat!.sequence) return noActions;
-    const awake = this.#awakeAt(nowMs);
+    const awake = this.#awake.at(nowMs);
     const restarted = peer.live && !sameBoot;
     const restored = restarted || !peer.live;
     if (!sameBoot) peer.hearsUsSince = -Infinity;
@@ -238,7 +231,7 @@ export class FailureDetector {
   active(node: number, nowMs: number): boolean {
     const peer = this.#peers.get(node);
     if (peer === undefined || !peer.live) return false;
-    return this.#awakeAt(nowMs) - peer.hearsUsSince < this.#silenceMs(node);
+    return this.#awake.at(nowMs) - peer.hearsUsSince < this.#silenceMs(node);
   }
 
   /** Whether it provably has not waited long, wherever: it is younger than what it echoes, and than this process. */
@@ -262,7 +255,7 @@ export class FailureDetector {
   }
 
   peers(nowMs: number): PeerView[] {
-    const awake = this.#awakeAt(nowMs);
+    const awake = this.#awake.at(nowMs);
     return [...this.#peers].map(
       ([nodeId, { live, heartbeat, heardAt, hearsUsSinceMs, resumedAtMs }]) => ({
         nodeId,
@@ -281,10 +274,6 @@ export class FailureDetector {
 
   #silenceMs(node: number): number {
     return timeoutMs("silence", this.trips.own.get(node));
-  }
-
-  #awakeAt(nowMs: number): number {
-    return this.#awake + Math.max(0, Math.min(nowMs - this.#countedAt, wakingMsMax));
   }
 
   #end(peer: Peer): void {
