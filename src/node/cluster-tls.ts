@@ -57,7 +57,7 @@ export class ClusterTls implements PeerTls {
   readonly #needs: ClusterTlsNeeds;
   readonly #folder: string;
   #authorityKey: string | null = null;
-  #listeners: (() => void)[] = [];
+  readonly #listeners = new Set<() => void>();
   /** null: closed. */
   #member: Member | null = null;
   #timer: Timer | null = null;
@@ -80,8 +80,9 @@ export class ClusterTls implements PeerTls {
     return this.#authorityKey;
   }
 
-  onChange(listener: () => void): void {
-    this.#listeners.push(listener);
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
   }
 
   /** The caller holds the folder's lock. Rejects with Fault when the node has no certificate and gets none. */
@@ -104,7 +105,7 @@ export class ClusterTls implements PeerTls {
   close(): void {
     this.#member = null;
     this.#timer?.cancel();
-    this.#listeners = [];
+    this.#listeners.clear();
   }
 
   /** null: the secret of that invitation lets a node join. */

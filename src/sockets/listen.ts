@@ -134,9 +134,13 @@ async function overTls(place: Place, tls: ServerTls, world: World): Promise<List
 
 function listenAt(server: Server, { hostname, port }: Place, world: World): Promise<Sockets> {
   return new Promise((resolve, reject) => {
-    server.once("error", reject);
+    const fail = (fault: Error): void => {
+      server.close();
+      reject(fault);
+    };
+    server.once("error", fail);
     server.listen(port, hostname, () => {
-      server.off("error", reject);
+      server.off("error", fail);
       keepAccepting(server, world);
       resolve({ port: portOf(server), stop: () => void server.close() });
     });

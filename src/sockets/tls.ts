@@ -20,8 +20,8 @@ export interface ServerTls {
   readonly key: string;
   /** Authorities of clients' certificates; left out: clients are not asked for one. */
   readonly clientCa?: string | undefined;
-  /** Left out: it never changes. */
-  onChange?(listener: () => void): void;
+  /** Tells of each change until the answer is called. Left out: it never changes. */
+  onChange?(listener: () => void): () => void;
 }
 
 /** What TLS tells of a connection. */
@@ -49,7 +49,7 @@ const ciphers = ["AES128-GCM-SHA256", "AES256-GCM-SHA384", "CHACHA20-POLY1305"]
 export function createTlsServer(tls: ServerTls, world: World, options: TlsOptions): Server {
   const asked = { requestCert: tls.clientCa !== undefined, rejectUnauthorized: false };
   const server = createServer({ ...options, ...asked, ...contextOf(tls) });
-  tls.onChange?.(() => server.setSecureContext(contextOf(tls)));
+  const stopHearing = tls.onChange?.(() => server.setSecureContext(contextOf(tls)));
   const handshakes = new Handshakes(world);
   if ("Deno" in globalThis) server.on("connection", boundReads);
   server.on("connection", (socket: Socket) => handshakes.begin(socket));
@@ -60,6 +60,7 @@ export function createTlsServer(tls: ServerTls, world: World, options: TlsOption
   server.on("tlsClientError", (_, socket) => socket.destroy());
   const close = server.close.bind(server);
   server.close = (done) => {
+    stopHearing?.();
     handshakes.dropAll();
     return close(done);
   };

@@ -29,7 +29,7 @@ export class CertificateFiles implements PeerTls {
 
   readonly #paths: CertificatePaths;
   readonly #fallback: ServerTls | null;
-  readonly #listeners: (() => void)[] = [];
+  readonly #listeners = new Set<() => void>();
   #texts: Texts;
   /** Why the last reload failed. */
   #refused: string | null = null;
@@ -55,9 +55,13 @@ export class CertificateFiles implements PeerTls {
     return this.#texts.clientCa;
   }
 
-  onChange(listener: () => void): void {
-    this.#listeners.push(listener);
-    this.#fallback?.onChange?.(listener);
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    const stopFallback = this.#fallback?.onChange?.(listener);
+    return () => {
+      this.#listeners.delete(listener);
+      stopFallback?.();
+    };
   }
 
   /** For the life of the process. */

@@ -46,6 +46,20 @@ function heardOn(socket: Socket): Promise<string> {
   return new Promise((resolve) => socket.on("close", () => resolve(heard)));
 }
 
+test("a port that is closed, or could not be bound, hears of no new certificate", async () => {
+  let hearers = 0;
+  const onChange = () => {
+    hearers += 1;
+    return () => void (hearers -= 1);
+  };
+  const tls = { ...tlsOf("server"), onChange };
+  const place = { hostname: "127.0.0.1", port: 0, allowHalfOpen: false, tls };
+  const sockets = (await bind(place))({ open: () => ({ data() {}, drain() {} }), closed() {} });
+  const second = await bind({ ...place, port: sockets.port }).catch((fault: unknown) => fault);
+  sockets.stop();
+  expect([second, hearers]).toMatchObject([{ code: "EADDRINUSE" }, 0]);
+});
+
 test("only a certificate of the clients' authority gives a subject", async () => {
   using server = await port();
   for (const maxVersion of ["TLSv1.2", "TLSv1.3"]) {
