@@ -284,7 +284,7 @@ export const verbs = {
       const { replica } = partition;
       if (!replica.ready && replica.members.voters.length <= 1) {
         const led = await replica.leader(soleElectionMs).catch(refusalOf);
-        if (typeof led !== "number") return led;
+        if (typeof led !== "number") return led.code === "request_timed_out" ? unelected : led;
       }
       return partition.records?.ask(request) ?? refuse("invalid_request", "Nobody coordinates it");
     },
@@ -300,6 +300,8 @@ export const verbs = {
 
 /** Then clients have given up, and a disk that hangs would have every retry held, ms. */
 const soleElectionMs = 30_000;
+/** librdkafka repeats an OffsetFetch at no other code. */
+const unelected = refuse("coordinator_load_in_progress", "The coordinator waits for its disk");
 
 /** Kinds of requests to groups that wait for other members. */
 const parked: ReadonlySet<string> = new Set(["joinGroup", "syncGroup"]);
