@@ -36,7 +36,7 @@ import type { Fetching } from "./fetch.ts";
 import type { GroupVerbs } from "./groups.ts";
 import type { IdempotentPlacement } from "./idempotent-placement.ts";
 import type { Offsets } from "./offsets.ts";
-import { hostMetricNames, journalMetricNames, renamed, livenessMetricNames } from "./metrics.ts";
+import { journalMetricNames, renamed } from "./metrics.ts";
 import type { Producing } from "./produce.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import type { PartitionServer } from "./partition-server.ts";
@@ -239,7 +239,7 @@ export class LocalBroker implements Broker {
       compaction_failures_total: this.#parts.compaction.failures,
       read_model_failed: readModel === null || readModel.failure === null ? 0 : 1,
       ...renamed(journal.metrics(), journalMetricNames),
-      ...renamed(host.metrics(), { ...hostMetricNames, ...livenessMetricNames }),
+      ...host.metrics(),
       ...this.#parts.transactionMetrics.read(this.#parts.world.now()),
       ...this.#shares.counters,
       ...logs.metrics(),

@@ -1,6 +1,6 @@
 // The node's numbers under the names that /metrics shows (the door puts rivulet_ before each).
 //
-// Promise: every number of the journal and of the consensus host has one row here; a number without a row is left out,
+// Promise: every number of the journal has one row here; a number without a row is left out,
 // so that a renamed one is missed by its test and not shown under two names. Left to others: HELP texts
 // (edge/contract).
 
@@ -33,47 +33,6 @@ export const journalMetricNames = {
   free_bytes: "disk_free_bytes",
   used_bytes: "journal_used_bytes",
   replicas: "replicas",
-} as const;
-
-/** The consensus host's own name -> ours. */
-export const hostMetricNames = {
-  consensus_replicas: "consensus_replicas_open",
-  consensus_leaders: "consensus_replicas_leading",
-  consensus_cold: "consensus_replicas_cold",
-  consensus_damaged: "consensus_replicas_damaged",
-  consensus_ticking: "consensus_replicas_ticking",
-  consensus_clock_ahead_ms: "clock_ahead_seconds",
-  consensus_clock_fault: "clock_fault",
-  consensus_turns_total: "consensus_turns_total",
-  consensus_elections_won_total: "consensus_elections_won_total",
-  consensus_leaderships_lost_total: "consensus_leaderships_lost_total",
-  consensus_messages_sent_total: "consensus_messages_sent_total",
-  consensus_messages_unsent_total: "consensus_messages_unsent_total",
-  consensus_messages_ignored_total: "consensus_messages_ignored_total",
-  consensus_packets_refused_total: "consensus_packets_refused_total",
-  consensus_unknown_replica_messages_total: "consensus_unknown_replica_messages_total",
-  consensus_received_bytes: "consensus_received_bytes",
-  consensus_catch_up_reads: "consensus_catch_up_reads",
-  consensus_catch_up_waiting: "consensus_catch_up_waiting",
-  consensus_relayed_bytes_total: "consensus_relayed_bytes_total",
-  consensus_relays_declined_total: "consensus_relays_declined_total",
-  consensus_state_sent_total: "consensus_state_sent_total",
-  consensus_state_installed_total: "consensus_state_installed_total",
-  consensus_snapshots_saved_total: "consensus_snapshots_saved_total",
-  consensus_snapshots_failed_total: "consensus_snapshots_failed_total",
-  consensus_admitted_bytes: "consensus_admitted_bytes",
-} as const;
-
-/** What the host has to tell only among other nodes. */
-export const livenessMetricNames = {
-  consensus_heartbeats_sent_total: "consensus_heartbeats_sent_total",
-  consensus_heartbeats_heard_total: "consensus_heartbeats_heard_total",
-  consensus_nodes_silent_total: "consensus_nodes_silent_total",
-  consensus_led_questions_total: "consensus_led_questions_total",
-  consensus_led_pages_total: "consensus_led_pages_total",
-  consensus_watch_packets_refused_total: "consensus_watch_packets_refused_total",
-  consensus_fit: "consensus_fit",
-  consensus_campaigns_waiting: "consensus_campaigns_waiting",
 } as const;
 
 /** The numbers that have a row, renamed; milliseconds become seconds, as Prometheus wants them. Cost: one object. */

@@ -1,4 +1,4 @@
-// The host's numbers under its own names; what they are called outside is the broker's.
+// The host's numbers under the names that /metrics shows.
 
 import type { HostedReplica } from "./hosted-replica.ts";
 import type { ReplicaContext } from "./replica-context.ts";
@@ -9,10 +9,10 @@ export function hostMetrics(
 ): Readonly<Record<string, number>> {
   const roles = rolesOf(replicas);
   return {
-    consensus_replicas: roles.open,
-    consensus_leaders: roles.leaders,
-    consensus_cold: roles.cold,
-    consensus_damaged: roles.damaged,
+    consensus_replicas_open: roles.open,
+    consensus_replicas_leading: roles.leaders,
+    consensus_replicas_cold: roles.cold,
+    consensus_replicas_damaged: roles.damaged,
     consensus_turns_total: counters.turns,
     consensus_elections_won_total: counters.elections,
     consensus_leaderships_lost_total: counters.leadershipsLost,

@@ -351,9 +351,9 @@ export class Host implements ReplicaHost {
   metrics(): Readonly<Record<string, number>> {
     return {
       ...hostMetrics(this.#context, this.#replicas.values()),
-      consensus_ticking: this.#ticking.size,
-      consensus_clock_ahead_ms: this.clock.aheadMs,
-      consensus_clock_fault: this.clock.fault === null ? 0 : 1,
+      consensus_replicas_ticking: this.#ticking.size,
+      clock_ahead_seconds: this.clock.aheadMs / 1_000,
+      clock_fault: this.clock.fault === null ? 0 : 1,
       ...this.#context.liveness?.metrics(),
     };
   }

@@ -66,7 +66,7 @@ describe.each(storeKinds)("a restart on a %s disk", (kind) => {
       ),
     );
     const { broker, host } = await node.restart();
-    expect(host.metrics()).toMatchObject({ consensus_replicas: 1 });
+    expect(host.metrics()).toMatchObject({ consensus_replicas_open: 1 });
     expect(must(broker.records.bounds("t")).every((b) => b.highWatermark === 1)).toBe(true);
     expect(must(await broker.topics.describePartitions("t"))[7]).toMatchObject({
       partition: 7,
@@ -74,9 +74,9 @@ describe.each(storeKinds)("a restart on a %s disk", (kind) => {
       replicas: [1],
       highWatermark: 1,
     });
-    expect(host.metrics()).toMatchObject({ consensus_replicas: 1 });
+    expect(host.metrics()).toMatchObject({ consensus_replicas_open: 1 });
     expect(valuesOf(await broker.records.fetch(fetchOf("t", at(7, 0))))).toEqual([["a"]]);
-    expect(host.metrics()).toMatchObject({ consensus_replicas: 2 });
+    expect(host.metrics()).toMatchObject({ consensus_replicas_open: 2 });
   });
 });
 

@@ -155,7 +155,7 @@ describe("open()", () => {
     const again = hostOf(w, journal);
     for (const logId of again.logIds()) await again.open(logId, new Recorder());
     expect(journal.counters).toEqual({ flushes: 0, reads: 0, snapshotReads: 0, writes: 0 });
-    expect(again.metrics()).toMatchObject({ consensus_replicas: 1_000 });
+    expect(again.metrics()).toMatchObject({ consensus_replicas_open: 1_000 });
   });
 
   test("refuses a replica once it is closed, and does not take that for a bug", async () => {

@@ -182,7 +182,7 @@ describe("a group at rest", () => {
     expect(hardState.commit).toBeLessThan(lastIndex);
     await cluster.heard(words(0, 3));
     await cluster.world.run(5_000);
-    for (const { host } of cluster.nodes) expect(host.metrics().consensus_ticking).toBe(0);
+    for (const { host } of cluster.nodes) expect(host.metrics().consensus_replicas_ticking).toBe(0);
   });
 });
 

@@ -21,7 +21,7 @@ async function rested(leads: (i: number) => number = () => 1): Promise<TestClust
 }
 
 function ticking({ host }: TestNode): number {
-  return host.metrics()["consensus_ticking"];
+  return host.metrics()["consensus_replicas_ticking"];
 }
 
 function terms(cluster: TestCluster): number[] {
