@@ -9,8 +9,11 @@ export interface FullNodesParts {
   readonly journal: Pick<Journal, "healthState">;
 }
 
-/** This one too. Of the others as their last heartbeats say. */
+/** As their last heartbeats say. */
+export const fullPeers = (host: FullNodesParts["host"]): readonly number[] =>
+  host.peers().flatMap((peer) => (peer.isFull ? peer.nodeId : []));
+
+/** This one too. */
 export function fullNodes({ nodeId, host, journal }: FullNodesParts): readonly number[] {
-  const full = host.peers().flatMap((peer) => (peer.isFull ? peer.nodeId : []));
-  return journal.healthState === "full" ? [...full, nodeId] : full;
+  return [...fullPeers(host), ...(journal.healthState === "full" ? [nodeId] : [])];
 }

@@ -33,6 +33,7 @@ import type { BrokerStatus } from "./broker-status.ts";
 import type { Shutdown } from "./shutdown.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import type { Fetching } from "./fetch.ts";
+import { fullPeers } from "./full-nodes.ts";
 import type { GroupVerbs } from "./groups.ts";
 import type { IdempotentPlacement } from "./idempotent-placement.ts";
 import type { Offsets } from "./offsets.ts";
@@ -330,9 +331,6 @@ export class LocalBroker implements Broker {
     return this.#parts.disconnectReason() ?? this.#parts.cluster.noLeaderReason(fullPeers(host));
   }
 }
-
-const fullPeers = (host: ReplicaHost): readonly number[] =>
-  host.peers().flatMap((peer) => (peer.isFull ? peer.nodeId : []));
 
 function fullPeersWarning(full: readonly number[]): readonly string[] {
   if (full.length === 0) return [];
