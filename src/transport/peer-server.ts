@@ -53,7 +53,7 @@ export interface PeerServerOptions {
   readonly tls: PeerTls | null;
   /** Connections that have proven nothing yet. */
   readonly strangersMax: number;
-  /** Default 10,000: twice what a member takes at the most, for a machine that pauses. */
+  /** Default 10,000: as long as a member waits for the answer to its hello. */
   readonly strangerMsMax?: number;
   /** Somebody has seen the certificate and broken off, as a node of another authority does. Anybody can. */
   readonly onDistrusted?: (() => void) | undefined;
