@@ -2,18 +2,17 @@
 //
 // Promise: a producer id, which any reader sees, writes only under its own transactional id, for which the door has checked the
 // right. Once that is known, nobody is asked about a partition that is led here and has the transaction open. Where the
-// coordinator does not answer in time, a batch goes on unconfirmed: its partition refuses it, and so knows to refuse those behind it too
+// coordinator cannot be asked, a batch goes on unconfirmed: its partition refuses it, and so knows to refuse those behind it too
 // (partition/refused-batches.ts). Left to others: the order of batches (produce.ts).
 
 import { isMirrored } from "../cluster/topic-owner.ts";
 import { codes, refuse, type Refusal } from "../errors.ts";
 import { unconfirmed, type Verification } from "../partition/transaction-rules.ts";
 import { inspectBatch } from "../records/batch-layout.ts";
-import { within, type World } from "../world.ts";
-import type { ProduceRequest } from "./broker.ts";
+import type { PartitionAppend, ProduceRequest } from "./broker.ts";
 import type { PartitionLog } from "./partition-log.ts";
 import type { Topics } from "./topics.ts";
-import type { Producer, TopicPartition, TransactionVerbs } from "./transactions.ts";
+import type { Producer, TransactionVerbs } from "./transactions.ts";
 
 export interface Verified {
   readonly ok: true;
@@ -22,20 +21,14 @@ export interface Verified {
   readonly logs: ReadonlySet<PartitionLog>;
 }
 
-interface VerifyParts {
-  readonly world: World;
-  readonly topics: Topics;
-  readonly transactions: TransactionVerbs;
-}
-
 /** null: no batch of the request needs it. Never rejects. */
 export function verifyProduce(
-  { world, topics, transactions }: VerifyParts,
-  { appends, transaction, where, skipsOffline, timeoutMs }: ProduceRequest,
+  { topics, transactions }: { readonly topics: Topics; readonly transactions: TransactionVerbs },
+  { appends, transaction, where, skipsOffline }: ProduceRequest,
 ): Promise<Verified | Refusal> | null {
   if (transaction === undefined) return null;
   const { transactionalId, version, serial } = transaction;
-  const unverified = new Map<PartitionLog, TopicPartition>();
+  const unverified = new Map<PartitionLog, PartitionAppend>();
   let producer: Producer | null = null;
   for (const append of appends) {
     const header = inspectBatch(append.batch.bytes);
@@ -49,7 +42,7 @@ export function verifyProduce(
       return Promise.resolve(twoProducers);
     const isOpen = log.here?.isInTransaction(producerId, producerEpoch) === true;
     if (!isOpen || !transactions.isKnownOwner(transactionalId, producerId))
-      unverified.set(log, { topic: append.topic, partition: append.partition });
+      unverified.set(log, append);
   }
   if (producer === null || unverified.size === 0) return null;
   const asked = { partitions: [...unverified.values()], verifyOnly: version === 1 };
@@ -57,14 +50,12 @@ export function verifyProduce(
   if (serial !== undefined)
     return Promise.resolve({ ok: true, verification: { serial, version }, logs });
   const route = where === "here" || skipsOffline === true ? "promptly" : where;
-  const adding = transactions.addPartitions({ ...transaction, ...producer, ...asked }, route);
-  // Once the request is answered nobody counts its batches, and a coordinator on this node waits as long as a disk hangs.
-  return within(world, timeoutMs, adding).then((added) => {
-    if (added?.ok === true)
-      return { ok: true, verification: { serial: added.serial, version }, logs };
-    const isFinal = added !== undefined && !codes[added.code].retryable;
-    return isFinal ? added : { ok: true, verification: unconfirmed, logs };
-  });
+  return transactions
+    .addPartitions({ ...transaction, ...producer, ...asked }, route)
+    .then((added) => {
+      if (added.ok) return { ok: true, verification: { serial: added.serial, version }, logs };
+      return codes[added.code].retryable ? { ok: true, verification: unconfirmed, logs } : added;
+    });
 }
 
 const twoProducers = refuse(

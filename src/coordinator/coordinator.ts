@@ -51,7 +51,7 @@ const confirmMs = 5_000;
 /** After a batch that could not be written: how soon the machine tries to take over again, ms. */
 const resumeMs = 100;
 /** A batch that is not committed after so long counts as failed at the next request, ms. Callers have given up by then, and
- *  while a disk hangs each retry would keep memory here, or a place among the calls of other nodes. */
+ *  while a disk hangs each retry would keep a place among the calls of other nodes, or a transaction's batch that no quota counts. */
 const commitMsMax = 30_000;
 /** A log is cut when it has so many bytes at least ... */
 const logBytesMin = 8 * 1024 * 1024;

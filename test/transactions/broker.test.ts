@@ -1,13 +1,11 @@
 // Transactions through whole brokers, in virtual time: single courses of events that seeds seldom draw.
 
-import { expect, spyOn, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { offsetsTopic } from "../../src/broker/coordinators.ts";
-import { privateSlice } from "../../src/bytes/slab-pool.ts";
-import { codes } from "../../src/errors.ts";
 import { logIndex } from "../../src/quantities.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { must } from "../broker/harness.ts";
-import { commitOf, fetchOffset, topic, transactionalBatch, Writer, type Call } from "./writer.ts";
+import { commitOf, fetchOffset, topic, Writer, type Call } from "./writer.ts";
 
 const anywhere = { where: "anywhere" } as const;
 
@@ -53,27 +51,6 @@ test("of two commits of an offset the later in the log wins, whenever their mark
     await a.end("commit");
     expect(await offset()).toBe(wanted);
   }
-});
-
-test("a batch is not held beyond its request's time for a coordinator whose disk hangs", async () => {
-  const { cluster, call, writerOf } = await started();
-  const writer = await writerOf("a");
-  must(await cluster.until(cluster.append(1, topic, ["plain"])));
-  const batch = privateSlice(transactionalBatch("a", writer.producer, 0));
-  const [retain, release] = [spyOn(batch, "retain"), spyOn(batch, "release")];
-  const transaction = { transactionalId: "a", version: 2 } as const;
-  const how = { acks: "all", timeoutMs: 1_000, trusted: false, transaction } as const;
-  const appends = [{ topic, partition: 0, batch }];
-  const produce = () =>
-    call(async ({ records }) => (await records.produce({ ...how, appends }))[0]);
-  cluster.node(1).diskMs.append = 20_000;
-  const refused = await produce();
-  await cluster.world.run(1);
-  expect(release).toHaveBeenCalledTimes(retain.mock.calls.length);
-  expect(!refused.ok && codes[refused.code].retryable).toBe(true);
-  cluster.node(1).diskMs.append = 0;
-  await cluster.world.run(20_000);
-  expect(await produce()).toMatchObject({ ok: true, baseOffset: 1, duplicate: false });
 });
 
 test("pending offsets outlive a cut of the log and a restart, and go with their group", async () => {
