@@ -31,7 +31,8 @@ test("a replica that a restored folder lacks is told as neither voter nor in syn
         members.map(({ inSync }) => inSync),
       );
     }
-    const given = { broker: cluster.broker(2), world: cluster.world, addresses: {}, settings: {} };
+    const addresses = { isClosed: () => false };
+    const given = { broker: cluster.broker(2), world: cluster.world, addresses, settings: {} };
     const [forKafka] = new Services(given as never).leaders("t");
     const inSync = members.filter((one) => one.inSync).map(({ nodeId }) => nodeId);
     expect(forKafka.inSyncReplicas).toEqual(inSync);

@@ -42,7 +42,9 @@ test("a request does not wait for ever for a sole voter whose disk hangs at its 
   const { world, journal, partition } = new CoordinatorBench(locks);
   journal.flushMs = 600_000;
   const asked = verbs.coordinate.run(partition, { request: ownerOf("door"), changesNothing: true });
-  expect(await world.until(asked)).toMatchObject({ code: "coordinator_load_in_progress" });
+  expect(await world.until(Promise.resolve(asked))).toMatchObject({
+    code: "coordinator_load_in_progress",
+  });
 });
 
 describe("when a batch cannot be written", () => {
