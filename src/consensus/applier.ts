@@ -32,6 +32,8 @@ const pageBytesMax = 1024 * 1024;
 /** A page's bytes say nothing of its work: a thousand small commits of a wide group took seconds. So entries are applied for `ms`,
  *  with a look at the clock behind each `sliceEntries`. The simulator's clock stands still meanwhile, so one test of it sets 0 and 1. */
 export const applyTurn = { ms: 10, sliceEntries: 8 };
+/** From a read that the disk has failed to the next try, ms. */
+const retryMs = 1_000;
 const knownKinds: ReadonlySet<number> = new Set(Object.values(entryKinds));
 
 export interface ApplierParts {
@@ -66,6 +68,7 @@ export class Applier {
   /** The damaged entry at which a replay ended last; 0: none. */
   #unreadable = logIndex(0);
   #hasPassedOver = false;
+  #willRetry = false;
 
   constructor(parts: ApplierParts) {
     this.#parts = parts;
@@ -117,11 +120,21 @@ export class Applier {
     this.#hasPassedOver = false;
   }
 
-  /** Restores and replays until the machine has seen everything committed. Rejects with storage_damaged. */
+  /** Restores and replays until the machine has seen everything committed. Rejects as the journal's reads do. */
   load(): Promise<void> {
     if (this.loaded) return Promise.resolve();
     this.#loading ??= this.#load().finally(() => (this.#loading = null));
     return this.#loading;
+  }
+
+  /** After a failed read, once for all who met it: on a quiet log nothing else would end a wait for the state. */
+  retryLater(load: () => void): void {
+    if (this.#willRetry) return;
+    this.#willRetry = true;
+    this.#parts.world.setTimer(retryMs, () => {
+      this.#willRetry = false;
+      if (this.#stopped === null) load();
+    });
   }
 
   /** Why nothing is applied any more; null while something is. */

@@ -541,11 +541,9 @@ export class HostedReplica implements Replica, LivenessListener {
   #becomeReady(): void {
     if (this.#ready || !this.#role.leader || this.confirmedTerm !== this.#role.term) return;
     this.#waiters.confirmed();
-    if (!this.#log.feed.loaded) {
-      if (this.#waiters.any || !this.#alone) void this.load();
-      return;
-    }
-    if (this.#log.awaitsClock(() => this.#becomeReady())) return;
+    const { loaded } = this.#log.feed;
+    if (!loaded && (this.#waiters.any || !this.#alone)) void this.load();
+    if (!loaded || this.#log.awaitsClock(() => this.#becomeReady())) return;
     this.#ready = true;
     this.#machine.onReady(this.#role.term);
     this.#waiters.ready(this.#role.term, this.identity.nodeId);
@@ -558,6 +556,7 @@ export class HostedReplica implements Replica, LivenessListener {
     } catch (error) {
       if (this.#ended === null) this.#waiters.failed(error);
       if (!(error instanceof Fault)) throw error;
+      if (error.code === "storage_failed") this.#log.feed.retryLater(() => void this.load());
       // A damaged state is in no list of the journal. Elected, this replica would never become ready.
       if (error.code === "storage_damaged" && this.#takesPart && !this.#log.isSoleVoter)
         this.#stepAside(this.#findDamage() ?? { fault: error, votes: true });

@@ -210,7 +210,8 @@ export interface Replica {
    *  {leader: node id}) as soon as another leader is known. Rejects with a Fault: storage_full, storage_failed,
    *  storage_damaged, shutting_down, unknown_topic_or_partition (removed). */
   lead(): Promise<Term>;
-  /** Restores and replays the state machine, without an election. Resolves to why that failed, or null. */
+  /** Restores and replays the state machine, without an election. Resolves to why that failed, or null.
+   *  After storage_failed it tries again by itself. */
   load(): Promise<Fault | null>;
   /** Node id of the leader once one is known; the own id when this replica leads and is ready. Wakes the replica, so
    *  that an election happens. Rejects with request_timed_out, and like lead(). */

@@ -18,6 +18,7 @@ import type { MemoryTransport } from "../../src/transport/memory-transport.ts";
 import { createCalls, type RpcChannel } from "../../src/transport/rpc-channel.ts";
 import type { InPacket, Lane, Peer, TransportEvents } from "../../src/transport/transport.ts";
 import { withWallClock, type World } from "../../src/world.ts";
+import { ReadErrors } from "../journal/read-errors.ts";
 import { SimulatedStore, type StoreVerb } from "../journal/simulated-store.ts";
 import { VirtualWorld } from "./virtual-world.ts";
 
@@ -46,6 +47,7 @@ export abstract class VirtualNode<App> implements TransportEvents {
   store: SimulatedStore;
   /** What a verb of its disk takes, ms, beside a little. */
   readonly diskMs: Partial<Record<StoreVerb, number>> = {};
+  readonly readErrors: ReadErrors;
   /** Its wall clock against the others'. */
   clockAheadMs = 0;
   /** The world's uptime when its machine booted. */
@@ -59,6 +61,7 @@ export abstract class VirtualNode<App> implements TransportEvents {
   constructor(surroundings: Surroundings, nodeId: number) {
     this.#surroundings = surroundings;
     this.nodeId = nodeId;
+    this.readErrors = new ReadErrors(surroundings.world.seed, nodeId);
     this.store = this.#emptyStore();
   }
 
@@ -163,6 +166,7 @@ export abstract class VirtualNode<App> implements TransportEvents {
     return new SimulatedStore({
       random: () => world.random(),
       delay: (verb) => {
+        this.readErrors.meet(verb, { isStarting: !this.alive });
         const ms = world.random() * 3 + (this.diskMs[verb] ?? 0);
         return new Promise((resolve) => void world.setTimer(ms, resolve));
       },

@@ -1,0 +1,36 @@
+// Reads that the disk fails now and gives later, while a replica loads its state.
+
+import { expect, spyOn, test } from "bun:test";
+import { storageFault } from "../../src/journal/disk.ts";
+import { Reading } from "../../src/journal/reading.ts";
+import { BrokerCluster } from "./broker-cluster.ts";
+import { must } from "./harness.ts";
+
+/** A node alone that has two records, has restarted, and reads nothing. */
+async function unreadable() {
+  const cluster = await BrokerCluster.of(1);
+  const node = cluster.node(1);
+  must(await cluster.until(node.broker.topics.create({ name: "t" })));
+  for (const value of ["a", "b"]) must(await cluster.until(cluster.append(1, "t", [value])));
+  node.crash();
+  await cluster.until(node.start());
+  node.readErrors.share = 1;
+  return { cluster, node, records: node.broker.records };
+}
+
+test("a linearizable read that waits is served when the disk reads again", async () => {
+  const { cluster, node } = await unreadable();
+  cluster.world.setTimer(500, () => (node.readErrors.share = 0));
+  const reading = cluster.read(1, "t", { consistency: "linearizable" });
+  expect(await cluster.until(reading)).toEqual(["a", "b"]);
+});
+
+test("a member starts though one read of its metadata has failed", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const node = cluster.nodes.find(({ broker }) => !broker.controller.leads)!;
+  node.crash();
+  const fault = storageFault("read", new Error("EIO"));
+  using read = spyOn(Reading.prototype, "read").mockRejectedValueOnce(fault);
+  await cluster.until(node.start(), 90_000);
+  expect(read).toHaveBeenCalled();
+});
