@@ -45,6 +45,7 @@ export class HostedReplica implements Replica, LivenessListener {
   readonly logId: string;
   readonly identity: ReplicaIdentity;
   readonly raftId: number;
+  hasFailedRead = false;
   readonly #context: ReplicaContext;
   readonly #machine: StateMachine;
   readonly #log: DurableLog;
@@ -188,10 +189,9 @@ export class HostedReplica implements Replica, LivenessListener {
     const core = this.#driver.node?.core;
     if (!this.#ready || core?.role !== "leader" || core.term !== expectedTerm)
       return notLeader(this.logId, expectedTerm, this.#role);
-    const { nextOffset } = this.#log;
     assert(
-      draft.baseOffset === nextOffset,
-      () => `Proposal must begin at offset ${nextOffset}, got ${draft.baseOffset}`,
+      draft.baseOffset === this.nextOffset,
+      () => `Proposal must begin at offset ${this.nextOffset}, got ${draft.baseOffset}`,
     );
     const time = Math.max(this.clock(), draft.timeMin ?? 0);
     if (!this.#alone) this.#membership.appends();
@@ -556,7 +556,8 @@ export class HostedReplica implements Replica, LivenessListener {
     } catch (error) {
       if (this.#ended === null) this.#waiters.failed(error);
       if (!(error instanceof Fault)) throw error;
-      if (error.code === "storage_failed") this.#log.feed.retryLater(() => void this.load());
+      this.hasFailedRead = error.code === "storage_failed";
+      if (this.hasFailedRead) this.#log.feed.retryLater(() => void this.load());
       // A damaged state is in no list of the journal. Elected, this replica would never become ready.
       if (error.code === "storage_damaged" && this.#takesPart && !this.#log.isSoleVoter)
         this.#stepAside(this.#findDamage() ?? { fault: error, votes: true });

@@ -175,6 +175,8 @@ export interface Replica {
   readonly damaged: boolean;
   /** Damage keeps it from voting and following. The journal may not show why, as when its log has parted from its leader's. */
   readonly isHalted: boolean;
+  /** The last load() that failed met a read error, and no damage. */
+  readonly hasFailedRead: boolean;
   readonly role: Role;
   /** True when this replica leads, its own no-op is applied, the state machine has seen everything before it, and the node knows the time. */
   readonly ready: boolean;

@@ -11,7 +11,7 @@
 import type { SlabPool } from "../bytes/slab.ts";
 import { AppendQuota } from "../consensus/append-quota.ts";
 import type { InitialMembers, Provenance, Replica, ReplicaHost } from "../consensus/replica.ts";
-import { refusalOf, refuse, type Done, type Fault, type Refusal } from "../errors.ts";
+import { refusalOf, refuse, type Done, type Refusal } from "../errors.ts";
 import type { Journal, LogStart, Settled } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { logIndex, type LocalReplicaId } from "../quantities.ts";
@@ -201,9 +201,9 @@ export class Partition {
     };
   }
 
-  /** Cost: one object. */
+  /** While the disk does not give its state, the start and the last stable offset are lower bounds. Cost: one object. */
   bounds(): PartitionBounds {
-    const { highWatermark, logStart, confirmedTerm } = this.replica;
+    const { highWatermark, logStart, confirmedTerm, hasFailedRead, appliedIndex } = this.replica;
     const bounds = {
       logStartOffset: this.#reader.logStart,
       highWatermark,
@@ -212,6 +212,9 @@ export class Partition {
       leaderEpoch: confirmedTerm,
       markersEnd: Math.min(this.#machine.state.markersEnd, highWatermark) || undefined,
     };
+    // The local start would call tiered records deleted.
+    if (hasFailedRead && appliedIndex < logStart.index - 1)
+      return { ...bounds, logStartOffset: 0, lastStableOffset: 0 };
     const endOffset = tieredEnd(this.manifest);
     if (endOffset === null) return bounds;
     return { ...bounds, tier: { localStartOffset: logStart.offset, endOffset } };
@@ -244,7 +247,7 @@ export class Partition {
   ): PartitionBounds | Promise<PartitionBounds | Refusal> {
     if (consistency === "linearizable") return this.#behindBarrier(() => this.bounds());
     if (isLoaded(this.replica)) return this.bounds();
-    return this.replica.load().then((fault) => this.#startUnknown(fault) ?? this.bounds());
+    return this.#load().then((refusal) => refusal ?? this.bounds());
   }
 
   /** What its records mean here, when it was opened with that. */
@@ -320,7 +323,7 @@ export class Partition {
     if (consistency === "linearizable") return this.#behindBarrier(() => reader.fetch(from));
     // Only the state knows whether the tier has it.
     if (offset < this.replica.logStart.offset && !isLoaded(this.replica))
-      return this.replica.load().then((fault) => this.#startUnknown(fault) ?? reader.fetch(from));
+      return this.#load().then((refusal) => refusal ?? reader.fetch(from));
     if (offset <= this.replica.highWatermark) return reader.fetch(from);
     // Beyond the log end of a follower lies what it has not got yet.
     if (consistency === "local" && !this.leads) return nothing;
@@ -338,8 +341,8 @@ export class Partition {
   async findRecord(sought: SoughtRecord): Promise<FoundRecord | null | Refusal> {
     // The state knows what was aborted, and what lies in the tier.
     const needsState = "offset" in sought || this.replica.logStart.offset > 0;
-    const fault = needsState && !isLoaded(this.replica) ? await this.replica.load() : null;
-    return this.#startUnknown(fault) ?? (await this.#reader.find(sought));
+    const refusal = needsState && !isLoaded(this.replica) ? await this.#load() : null;
+    return refusal ?? (await this.#reader.find(sought));
   }
 
   /** Makes `before` the first readable offset; -1 is the high watermark. Durable when it resolves. */
@@ -347,8 +350,8 @@ export class Partition {
     before: number,
   ): Promise<{ readonly ok: true; readonly logStartOffset: number } | Refusal> {
     // Only the state knows what lies in the tier.
-    const unknown = isLoaded(this.replica) ? null : this.#startUnknown(await this.replica.load());
-    if (unknown !== null) return unknown;
+    const unread = isLoaded(this.replica) ? null : await this.#load();
+    if (unread !== null) return unread;
     // A second voter, or a later leader, may have acknowledged records that are not committed here.
     const mayBeBehind = before === -1 || before > this.replica.highWatermark;
     if (mayBeBehind && !isAlone(this.replica)) {
@@ -446,12 +449,11 @@ export class Partition {
     return request;
   }
 
-  /** After load(). Without its state it would call tiered records deleted, and readers would skip them for good, though the next
-   *  read of the disk may succeed. For damage, which lasts, see lacksLogStart. */
-  #startUnknown(fault: Fault | null): Refusal | null {
-    if (fault?.code !== "storage_failed") return null;
-    const { logStart, appliedIndex } = this.replica;
-    return logStart.offset > 0 && appliedIndex < logStart.index - 1 ? refusalOf(fault) : null;
+  /** Refuses where the next read of the disk may succeed. Without its state it would call tiered records deleted, and tell
+   *  committed readers an end that is too early. For damage, which lasts, see lacksLogStart. */
+  async #load(): Promise<Refusal | null> {
+    const fault = await this.replica.load();
+    return fault?.code === "storage_failed" ? refusalOf(fault) : null;
   }
 
   async #behindBarrier<T>(read: () => T | Promise<T>): Promise<T | Refusal> {

@@ -18,6 +18,14 @@ async function unreadable() {
   return { cluster, node, records: node.broker.records };
 }
 
+test("no end is told to a committed reader, who would take the partition for empty", async () => {
+  const { cluster, node, records } = await unreadable();
+  const latest = () => records.listOffsets([{ topic: "t", partition: 0, at: "latest" }]);
+  expect(await cluster.until(latest())).toMatchObject([{ code: "storage_failed" }]);
+  node.readErrors.share = 0;
+  expect(await cluster.until(latest())).toMatchObject([{ offset: 2 }]);
+});
+
 test("a linearizable read that waits is served when the disk reads again", async () => {
   const { cluster, node } = await unreadable();
   cluster.world.setTimer(500, () => (node.readErrors.share = 0));

@@ -20,6 +20,7 @@ class ScriptedReplica implements Replica {
   readonly members = { voters: [this.identity], learners: [], joint: false };
   readonly damaged = false;
   readonly isHalted = false;
+  readonly hasFailedRead = false;
   readonly role = { leader: true, term: term(1), leaderId: 1 };
   /** A test makes it false; lead() makes it true again. */
   ready = true;

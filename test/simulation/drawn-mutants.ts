@@ -52,7 +52,7 @@ export const drawnMutants: readonly Mutant[] = [
   {
     id: "a leader takes writes before it knows the time",
     file: "src/consensus/hosted-replica.ts",
-    find: "    if (this.#log.awaitsClock(() => this.#becomeReady())) return;",
+    find: " || this.#log.awaitsClock(() => this.#becomeReady())",
     replace: "",
     faults: ["downtime"],
   },

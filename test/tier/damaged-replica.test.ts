@@ -57,10 +57,13 @@ test("while the disk fails to read its state, it calls no tiered record deleted"
       async (at) => (await records.listOffsets([{ ...place, at }]))[0],
     ),
     records.deleteRecords("t", 0, 10),
+    Promise.resolve(records.currentBounds("t")),
   ];
   expect(site.await(Promise.all(asking))).toMatchObject(
     asking.map(() => ({ code: "storage_failed" })),
   );
+  // It checks the log start that comes with the answer.
+  expect(site.await(site.read(site.broker, 60, { isolation: "uncommitted" }))).toBe(60);
   failing.mockRestore();
   site.readAll();
 });
