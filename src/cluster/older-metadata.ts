@@ -132,7 +132,8 @@ const adviceToOlder = (to: number): string =>
   `If not, go on with what node ${to} has: rivulet cluster recover --accept-loss --url URL; then start this node again. ` +
   "Either way what only this node has, records too, is no longer served";
 
-/** Term and time of the metadata's entry: a restored voter uses terms a second time. Null: it cannot be read here. */
+/** Term and time of the metadata's entry: a restored voter uses terms a second time. Null: it is gone or damaged here.
+ *  Rejects with storage_failed, or an older folder would pass. */
 async function stampAt(journal: Journal, index: number): Promise<string | null> {
   const log = metadataIn(journal);
   if (log === undefined || index < log.logStart.index || index > log.lastIndex) return null;
@@ -148,7 +149,7 @@ async function stampAt(journal: Journal, index: number): Promise<string | null> 
     page.release();
     return entry === undefined ? null : `${entry.term} ${entry.time}`;
   } catch (fault) {
-    if (fault instanceof Fault) return null;
+    if (fault instanceof Fault && fault.code !== "storage_failed") return null;
     throw fault;
   }
 }

@@ -42,3 +42,32 @@ test("a member starts though one read of its metadata has failed", async () => {
   await cluster.until(node.start(), 90_000);
   expect(read).toHaveBeenCalled();
 });
+
+test.each([
+  [1, "Cannot read"],
+  [2, "has another entry"],
+])("older metadata does not pass because node %d fails to read its entry", async (nodeId, why) => {
+  const cluster = await BrokerCluster.of(2);
+  await cluster.world.run(1_000);
+  const first = cluster.node(1);
+  const copy = first.store.copy();
+  must(await cluster.until(first.broker.topics.create({ name: "t" })));
+  await cluster.world.run(3_000);
+  first.crash();
+  first.store = copy;
+  cluster.network.isolate(1);
+  await cluster.until(first.start());
+  for (const name of "uvwx")
+    await cluster.until(first.broker.topics.create({ name, replicas: [[1]] }), 60_000);
+  first.crash();
+  cluster.network.heal();
+  // oxlint-disable-next-line typescript/unbound-method -- it is called with its own `this`
+  const { read } = Reading.prototype;
+  let reads = 0;
+  using _ = spyOn(Reading.prototype, "read").mockImplementation(function (this: Reading, ...of) {
+    // The second node answers before the first reads its own.
+    const fails = of[1].maxBytes === 1 && ++reads === 3 - nodeId;
+    return fails ? Promise.reject(storageFault("read", new Error("EIO"))) : read.apply(this, of);
+  });
+  expect(await cluster.until(first.start().then(() => "started", String))).toContain(why);
+});
