@@ -32,6 +32,10 @@ test("a write is read through every door with its session", () => {
   expect(() => simulateController({ seed: 1, episodes: ["readElsewhere"] })).not.toThrow();
 }, 120_000);
 
+test("nodes get on after their disks have failed to read", () => {
+  expect(() => simulateController({ seed: 23, episodes: ["failReads"] })).not.toThrow();
+}, 120_000);
+
 test.each([
   "pipeline",
   "ensure",

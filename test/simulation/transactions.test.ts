@@ -11,3 +11,7 @@ test.each([3, 1, 35, 134])(
   },
   300_000,
 );
+
+test("they do so while disks fail to read", async () => {
+  expect((await simulateTransactions(27, { readErrors: true })).committed).toBeGreaterThan(10);
+}, 300_000);

@@ -1,21 +1,25 @@
-// bun test/tier/simulation.ts [SEEDS] [FIRST]
+// bun test/tier/simulation.ts [SEEDS] [FIRST] [read-errors]
 //
 // A seed: clients write, read, seek and delete through any node, while nodes lose power, are cut off and hand replicas on, and
-// the buckets fail. After healing every record is there, the disks are freed, and the buckets hold nothing else.
+// the buckets fail; with read-errors the disks' reads too. After healing every record is there, the disks are freed, and the buckets hold nothing else.
 
 import { Stream } from "../world/random.ts";
 import { check, place, TieredSite } from "./tiered-site.ts";
 
 /** Throws Violation, or what a node threw. Answers how many records were acknowledged. */
-export function simulateTier(seed: number): number {
+export function simulateTier(seed: number, { readErrors = false } = {}): number {
   const random = new Stream(seed, "tier");
   using site = new TieredSite(seed, random.pick([1, 3, 4, 4]));
   site.fill(10);
   for (let step = 0; step < 300; step++) {
     if (step % 20 === 0) disturb(site, random);
+    if (step % 20 === 0 && readErrors) failReads(site, random);
     if (site.brokers.length > 0) act(site, random).catch((error: unknown) => site.fail(error));
+    for (const broker of readErrors && step % 5 === 0 ? site.brokers : [])
+      site.askBounds(broker).catch((error: unknown) => site.fail(error));
     site.run(random.below(100));
   }
+  for (const machine of site.machines) machine.readErrors.share = 0;
   heal(site);
   site.eu.mode = site.us.mode = "healthy";
   // Uploads that were given up arrive, and a new term sweeps them.
@@ -67,13 +71,24 @@ function disturb(site: TieredSite, random: Stream): void {
   ])();
 }
 
+/** They tell most right after a start, when states are loaded. */
+function failReads(site: TieredSite, random: Stream): void {
+  for (const machine of site.machines) {
+    machine.readErrors.draw();
+    if (!machine.isOn || !random.chance(0.25)) continue;
+    machine.kill();
+    machine.start();
+  }
+}
+
 function heal(site: TieredSite): void {
   site.network.heal();
   for (const machine of site.machines) machine.start();
 }
 
 if (import.meta.main) {
-  const [count = 100, first = 1] = process.argv.slice(2).map(Number);
+  const [count = 100, first = 1] = process.argv.slice(2, 4).map(Number);
+  const readErrors = process.argv[4] === "read-errors";
   let [seed, failed, records] = [first, 0, 0];
   const fail = (error: unknown): void => {
     failed += 1;
@@ -82,7 +97,7 @@ if (import.meta.main) {
   process.on("unhandledRejection", fail);
   for (; seed < first + count; seed++) {
     try {
-      records += simulateTier(seed);
+      records += simulateTier(seed, { readErrors });
     } catch (error) {
       fail(error);
     }

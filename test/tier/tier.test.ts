@@ -530,6 +530,10 @@ test("a seed keeps every promise", () => {
   expect(simulateTier(1)).toBeGreaterThan(20);
 });
 
+test("a seed keeps every promise while disks fail to read", () => {
+  expect(simulateTier(23, { readErrors: true })).toBeGreaterThan(20);
+});
+
 test("blocks are filled though the disk gives short pages: a reader of the tier pays a request for each", () => {
   using site = new TieredSite(1, 1, { "remote.storage.enable": "false" });
   site.fill(8);

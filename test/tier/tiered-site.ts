@@ -175,6 +175,15 @@ export class TieredSite extends Site {
     );
   }
 
+  /** Nobody here has a transaction, so committed readers get to the end. */
+  async askBounds(broker: LocalBroker): Promise<void> {
+    const told = await broker.records.currentBounds("t");
+    if ("ok" in told) return;
+    const [{ logStartOffset, lastStableOffset, highWatermark }] = told;
+    check(logStartOffset <= this.deleted.asked, `the earliest offset is ${logStartOffset}`);
+    check(lastStableOffset === highWatermark, `the latest offset is ${lastStableOffset}`);
+  }
+
   /** Every node serves all that is not deleted. */
   readAll(): void {
     const end = Math.max(...this.acknowledged.keys());

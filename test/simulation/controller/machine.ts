@@ -21,7 +21,8 @@ import { MemoryMeeting } from "../../../src/node/memory-peers.ts";
 import { startNode, type NodeOptions, type RunningNode } from "../../../src/node/node.ts";
 import { readNotices, readOrder } from "../../../src/node/recovering.ts";
 import { forgetRefusal } from "../../../src/node/refused-folder.ts";
-import { SimulatedStore } from "../../journal/simulated-store.ts";
+import { ReadErrors } from "../../journal/read-errors.ts";
+import { SimulatedStore, type StoreVerb } from "../../journal/simulated-store.ts";
 import { Stream } from "../../world/random.ts";
 import { ProcessWorld } from "../../world/virtual-time.ts";
 import { VirtualWorld } from "../../world/virtual-world.ts";
@@ -65,6 +66,7 @@ export class Machine {
   /** When the copy was made that it got last. */
   copiedAt = Infinity;
   readonly copies: FolderCopy[] = [];
+  readonly readErrors: ReadErrors;
   readonly #site: Site;
   readonly #dir: string;
   readonly #random: Stream;
@@ -79,6 +81,7 @@ export class Machine {
     this.#site = site;
     this.#dir = join(site.dir, String(port));
     this.#random = new Stream(site.seed, `machine ${port}`);
+    this.readErrors = new ReadErrors(site.seed, port);
     this.#store = this.#emptyStore();
     mkdirSync(this.#dir);
   }
@@ -271,8 +274,11 @@ export class Machine {
   #emptyStore(): SimulatedStore {
     const random = () => (this.#isInspected ? 0 : this.#random.next());
     const msMax = this.#random.pick([2, 2, 10, 40]);
-    const delay = () =>
-      this.#isInspected ? Promise.resolve() : this.#site.time.sleep(random() * msMax);
+    const delay = (verb: StoreVerb) => {
+      if (this.#isInspected) return Promise.resolve();
+      this.readErrors.meet(verb, { isStarting: this.broker === null });
+      return this.#site.time.sleep(random() * msMax);
+    };
     return new SimulatedStore({ random, delay });
   }
 

@@ -13,6 +13,7 @@ import { cancelMove } from "./cancelled-move.ts";
 import { Clients } from "./clients.ts";
 import { recreate } from "./recreation.ts";
 import { Ledger } from "./ledger.ts";
+import type { Machine } from "./machine.ts";
 import { impatience, upkeep } from "./upkeep.ts";
 import { describe, heal, recover, type Scene } from "./operator.ts";
 import { mishaps } from "./mishaps.ts";
@@ -36,6 +37,7 @@ const named = {
   ensure,
   breakRecovery,
   fillDisk,
+  failReads,
   breakLinks,
   cancelMove: (scene: Scene, random: Stream) => {
     const fault = random.pick([null, null, restore, restore, loseDisk, kill]);
@@ -179,6 +181,28 @@ function fillDisk({ site, clients }: Scene, random: Stream): void {
   site.run(1_000 + 3 * someMs(random));
   machine.leaveRoom(Infinity);
   site.run(2_000);
+}
+
+/** Nodes restart, so that they need their disks. Once reads work, each that is still starting gets on without another start. */
+function failReads({ site, clients }: Scene, random: Stream): void {
+  // Each new entry makes its replicas try again.
+  if (random.chance(0.5)) clients.pauseMs = null;
+  for (let turns = random.between(2, 5); turns > 0; turns -= 1) {
+    for (const machine of site.machines) {
+      machine.readErrors.draw();
+      if (random.chance(0.4)) machine.kill();
+      machine.start();
+    }
+    site.run(someMs(random));
+  }
+  for (const machine of site.machines) machine.readErrors.share = 0;
+  const isOver = ({ isOn, broker, failure }: Machine): boolean =>
+    isOn ? broker !== null : failure?.code === "storage_failed";
+  if (!site.waitFor(() => site.machines.every(isOver), 20_000))
+    throw new Violation(
+      "liveness",
+      "a start is stuck, or blames something else, after failed reads",
+    );
 }
 
 function join(scene: Scene, random: Stream): void {

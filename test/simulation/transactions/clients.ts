@@ -44,6 +44,8 @@ export interface Reader {
 export class Clients {
   /** All have died: nothing is asked any more. */
   isOver = false;
+  /** storage_failed is then a reason to ask again. */
+  areReadsFailing = false;
   readonly #cluster: BrokerCluster;
   readonly #ledger: TransactionLedger;
   readonly #fail: (error: unknown) => void;
@@ -159,8 +161,11 @@ export class Clients {
     while (!this.isOver) {
       const { living, world } = this.#cluster;
       const node = living.at(world.below(Math.max(1, living.length)));
+      const wasFailing = this.areReadsFailing;
       const answer = (await node?.whileAlive(ask(node.broker))) ?? died;
-      if (answer.ok || !codes[answer.code].retryable) return answer;
+      if (answer.ok) return answer;
+      const isExcused = answer.code === "storage_failed" && (wasFailing || this.areReadsFailing);
+      if (!isExcused && !codes[answer.code].retryable) return answer;
       await this.sleep(60);
     }
     return died;

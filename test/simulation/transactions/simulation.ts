@@ -1,6 +1,6 @@
 // Transactions on whole brokers in virtual time, while coordinators, leaders and clients die.
 //
-//   bun test/simulation/transactions/simulation.ts [SEEDS [FIRST [second-voter]]]
+//   bun test/simulation/transactions/simulation.ts [SEEDS [FIRST [second-voter | read-errors]]]
 //
 //   [ clients and faults ] -> [ every client dies, perhaps every node too ] -> [ nobody asks anything ] -> [ judged ]
 //
@@ -8,6 +8,8 @@
 // partition at every node, and all of them see the same. Left to others: what they may see (ledger.ts).
 
 import { offsetsTopic, transactionsTopic } from "../../../src/broker/coordinators.ts";
+import { Fault } from "../../../src/errors.ts";
+import { sleep, type Timer } from "../../../src/world.ts";
 import { secondVoters, BrokerCluster, type BrokerNode } from "../../broker/broker-cluster.ts";
 import { must } from "../../broker/harness.ts";
 import { fetchOffset, topic } from "../../transactions/writer.ts";
@@ -22,6 +24,8 @@ const producers = [
   { transactionalId: "three", version: 1 },
 ] as const;
 const faultsPerSeed = 8;
+/** Reads fail for so long from the beginning of a fault, and so beyond its restarts and elections. */
+const readErrorsMs = 6_000;
 /** Markers and aborted records vanish under the readers. */
 const compacting = {
   "log.cleanup.policy": "compact",
@@ -31,7 +35,10 @@ const compacting = {
 
 /** Runs one seed; every fourth moves replicas, every fifth has full disks, every sixth regions with second voters anyway.
  *  Throws with the seed in the message when something does not hold. */
-export async function simulateTransactions(seed: number, { secondVoter = seed % 6 === 2 } = {}) {
+export async function simulateTransactions(
+  seed: number,
+  { secondVoter = seed % 6 === 2, readErrors = false } = {},
+) {
   try {
     const settings = {
       ...(seed % 3 === 1 && compacting),
@@ -42,7 +49,7 @@ export async function simulateTransactions(seed: number, { secondVoter = seed % 
       ...(secondVoter && secondVoters),
       settings,
     });
-    return await cluster.until(new Simulation(cluster).run(), 600_000);
+    return await cluster.until(new Simulation(cluster, { readErrors }).run(), 600_000);
   } catch (error) {
     throw new Error(`Seed ${seed}: ${String(error)}`, { cause: error });
   }
@@ -53,6 +60,8 @@ class Simulation {
   readonly #ledger = new TransactionLedger();
   readonly #failure = Promise.withResolvers<never>();
   readonly #clients: Clients;
+  readonly #hasReadErrors: boolean;
+  #readsHeal: Timer | null = null;
   readonly #readers = partitions.flatMap((partition) =>
     (["leader", "local"] as const).map((consistency): Reader => ({
       partition,
@@ -62,7 +71,8 @@ class Simulation {
     })),
   );
 
-  constructor(cluster: BrokerCluster) {
+  constructor(cluster: BrokerCluster, { readErrors }: { readonly readErrors: boolean }) {
+    this.#hasReadErrors = readErrors;
     this.#cluster = cluster;
     this.#clients = new Clients(cluster, this.#ledger, this.#failure.reject);
   }
@@ -81,16 +91,31 @@ class Simulation {
     for (let n = 0; n < faultsPerSeed; n += 1) {
       await clients.sleep(1_500);
       await perhapsMoveReplicas(this.#cluster);
+      this.#failReads();
       await this.#fault();
     }
     await clients.sleep(3_000);
     clients.isOver = true;
+    this.#failReads();
     if (world.below(2) === 0) await this.#restart(this.#cluster.nodes);
+    if (this.#hasReadErrors) await sleep(world, readErrorsMs);
     // A request may wait ten seconds for its leader, and begin a transaction then.
     await new Promise<void>((resolve) => void world.setTimer(15_000 + timeoutMs, resolve));
     const committed = this.#ledger.judge(await this.#readAll(), await this.#offsets());
     await checkMovesEnded(this.#cluster);
     return { attempts: this.#ledger.attempts.size, committed };
+  }
+
+  #failReads(): void {
+    if (!this.#hasReadErrors) return;
+    const { nodes, world } = this.#cluster;
+    for (const { readErrors } of nodes) readErrors.draw();
+    this.#clients.areReadsFailing = true;
+    this.#readsHeal?.cancel();
+    this.#readsHeal = world.setTimer(readErrorsMs, () => {
+      for (const { readErrors } of nodes) readErrors.share = 0;
+      this.#clients.areReadsFailing = false;
+    });
   }
 
   /** One fault and its end. */
@@ -130,7 +155,19 @@ class Simulation {
   async #restart(nodes: readonly BrokerNode[]): Promise<void> {
     for (const node of nodes) node.crash();
     await this.#clients.sleep(2_000);
-    await Promise.all(nodes.map((node) => node.start()));
+    await Promise.all(nodes.map((node) => this.#start(node)));
+  }
+
+  /** A failed read may end a start. */
+  async #start(node: BrokerNode): Promise<void> {
+    const { count } = node.readErrors;
+    try {
+      await node.start();
+    } catch (error) {
+      const isExcused = error instanceof Fault && error.code === "storage_failed";
+      if (!isExcused || node.readErrors.count === count) throw error;
+      await this.#restart([node]);
+    }
   }
 
   /** Right behind the commit of some transaction's next step. */
@@ -211,7 +248,10 @@ class Simulation {
 
 if (import.meta.main) {
   const [seeds = 100, first = 1] = process.argv.slice(2, 4).map(Number);
-  const how = process.argv[4] === "second-voter" ? { secondVoter: true } : {};
+  const how = {
+    ...(process.argv[4] === "second-voter" && { secondVoter: true }),
+    readErrors: process.argv[4] === "read-errors",
+  };
   let [attempts, committed] = [0, 0];
   for (let seed = first; seed < first + seeds; seed += 1) {
     const result = await simulateTransactions(seed, how);
