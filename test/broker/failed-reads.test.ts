@@ -38,7 +38,7 @@ test("a member starts though one read of its metadata has failed", async () => {
   const node = cluster.nodes.find(({ broker }) => !broker.controller.leads)!;
   node.crash();
   const fault = storageFault("read", new Error("EIO"));
-  using read = spyOn(Reading.prototype, "read").mockRejectedValueOnce(fault);
+  using read = spyOn(Reading.prototype, "read").mockImplementationOnce(() => Promise.reject(fault));
   await cluster.until(node.start(), 90_000);
   expect(read).toHaveBeenCalled();
 });
