@@ -1,10 +1,11 @@
 // When a consumer must be made to ask for Metadata. kafkajs keeps the leader -1 for five minutes, unless a fetch is refused.
 //
-// Promise: once for each connection and each return of a node that some partition needed. Which partition, and whether the client
-// reads it, is not looked at: it may have had its Metadata from any node.
+// Promise: once for each connection and each return of a node that some partition needed, be it from a stop or from a closed port.
+// Which partition, and whether the client reads it, is not looked at: it may have had its Metadata from any node.
 
 import type { Broker } from "../broker/broker.ts";
 import type { World } from "../world.ts";
+import type { Addresses } from "./addresses.ts";
 
 /** Between two looks at the nodes, ms. */
 const lookMs = 250;
@@ -14,15 +15,17 @@ const settleMs = 2_000;
 export class ReturnedPartitions {
   readonly #broker: Broker;
   readonly #world: World;
+  readonly #addresses: Addresses;
   #away: readonly number[] = [];
   /** Monotonic ms, as are the next two. */
   #lookedAt = -Infinity;
   #dueAt = -Infinity;
   readonly #askedAt = new WeakMap<object, number>();
 
-  constructor(broker: Broker, world: World) {
+  constructor(broker: Broker, world: World, addresses: Addresses) {
     this.#broker = broker;
     this.#world = world;
+    this.#addresses = addresses;
   }
 
   /** Whether one may have returned since the last call for this connection. */
@@ -36,9 +39,12 @@ export class ReturnedPartitions {
 
   #look(now: number): void {
     const { cluster } = this.#broker;
-    if (this.#away.some((nodeId) => cluster.reaches(nodeId)) && cluster.needs(this.#away))
-      this.#dueAt = now + settleMs;
-    this.#away = cluster.nodes().flatMap(({ nodeId, state }) => (state === "down" ? nodeId : []));
+    const { isClosed } = this.#addresses;
+    const isBack = (nodeId: number) => cluster.reaches(nodeId) && !isClosed(nodeId);
+    if (this.#away.some(isBack) && cluster.needs(this.#away)) this.#dueAt = now + settleMs;
+    this.#away = cluster
+      .nodes()
+      .flatMap(({ nodeId, state }) => (state === "down" || isClosed(nodeId) ? nodeId : []));
     this.#lookedAt = now;
   }
 }

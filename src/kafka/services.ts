@@ -61,7 +61,7 @@ export class Services {
     this.addresses = given.addresses;
     const { world } = given;
     this.batchOrder = new BatchOrder(world);
-    this.returned = new ReturnedPartitions(given.broker, world);
+    this.returned = new ReturnedPartitions(given.broker, world, given.addresses);
     this.fetchSessions = given.addresses.isGateway ? null : new FetchSessions(world);
     this.shareSessions = new ShareSessions({
       newHolder: () => Buffer.from(world.randomBytes(12)).toString("hex"),

@@ -56,12 +56,12 @@ async function ask(
   return await api.handle(request as never, call as unknown as Call);
 }
 
-async function atFirstNode(ways: Ways) {
+async function atFirstNode(ways: Ways, closed = new Set<number>()) {
   const cluster = await BrokerCluster.of(3);
   const { world } = cluster;
   const broker = cluster.broker(1);
   const security = new Security({ world, auth: { mode: "off" } });
-  const addresses = new Addresses(broker, ways);
+  const addresses = new Addresses(broker, ways, (nodeId) => closed.has(nodeId));
   const services = new Services({ broker, addresses, security, world, settings: {}, logDir: "" });
   must(await cluster.until(broker.topics.create({ name: "t", replicas })));
   await cluster.until(write(services));
@@ -113,14 +113,16 @@ describe.each<[string, Ways]>([
     expect(told).toMatchObject({ topics: [{ partitions: [{ leaderId: -1, errorCode: 5 }] }] });
   }, 30_000);
 
-  test.each([
+  test.each<[string, { needed: boolean; named: boolean; held?: boolean }, number]>([
     ["once when a partition is back", { needed: true, named: false }, 1],
+    ["or its node takes callers again", { needed: true, named: false, held: true }, 1],
     ["not when none was offline", { needed: false, named: false }, 0],
     ["and no client that names itself", { needed: true, named: true }, 0],
   ])(
     "sends a consumer of kafkajs for Metadata, %s",
-    async (_when, { needed, named }, times) => {
-      const { cluster, world, services } = await atFirstNode(ways);
+    async (_when, { needed, named, held }, times) => {
+      const closed = new Set<number>();
+      const { cluster, world, services } = await atFirstNode(ways, closed);
       const node = needed ? cluster.node(3) : await cluster.join();
       if (named) services.namedClients.add(connection);
       const atEnd = { partition: 3, fetchOffset: 1, partitionMaxBytes: 1, currentLeaderEpoch: -1 };
@@ -136,9 +138,11 @@ describe.each<[string, Ways]>([
         }
         return count;
       };
-      node.crash();
+      if (held) closed.add(3);
+      else node.crash();
       expect(await refusals()).toBe(0);
-      await cluster.until(node.start());
+      if (held) closed.clear();
+      else await cluster.until(node.start());
       expect(await refusals()).toBe(times);
     },
     30_000,
