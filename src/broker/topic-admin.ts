@@ -40,7 +40,7 @@ import type {
   TopicDescription,
   TopicView,
 } from "./broker.ts";
-import { fullNodes } from "./full-nodes.ts";
+import { avoidedNodes } from "./full-nodes.ts";
 import { refuseUncompacted, shapeForWrite, shapeOf } from "./internal-shapes.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import { unknownTopic } from "./unknown-names.ts";
@@ -212,7 +212,7 @@ export class TopicAdmin {
     if (topic === null || "ok" in topic) return topic ?? unknownTopic(name);
     const first = topic.partitions;
     if (isInternalTopic(name)) return ownShape(name);
-    const refusal = partitionsFault(name, total) ?? this.#checkStorage();
+    const refusal = partitionsFault(name, total) ?? this.#checkRoom();
     if (refusal !== null) return refusal;
     if (total <= first) {
       const detail = `Cannot add partitions to ${name}: the count must be more than its ${first}, got ${total}`;
@@ -341,7 +341,7 @@ export class TopicAdmin {
 
   #check(wish: NewTopic, copy?: NewCopy): CheckedTopic | Refusal {
     const { name, replicas } = wish;
-    const refusal = (copy?.replaces ? null : this.#checkName(name)) ?? this.#checkStorage();
+    const refusal = (copy?.replaces ? null : this.#checkName(name)) ?? this.#checkRoom();
     if (refusal !== null) return refusal;
     const { settings } = this.#parts;
     const partitions = replicas?.length ?? asked(wish.partitions) ?? settings.numPartitions;
@@ -485,7 +485,13 @@ export class TopicAdmin {
     return refuse("invalid_replica_assignment", `Cannot place replicas of topic ${name}: ${why}`);
   }
 
-  /** A full disk takes what frees it (configs, deletions), and nothing that fills it further. */
+  /** A full node refuses new partitions only where no majority takes records: Kafka's clients would ask no other one. */
+  #checkRoom(): Refusal | null {
+    const full = this.#checkStorage();
+    const { nodes } = this.#parts.controller.state;
+    return full === null || hasMajority([...nodes.keys()], avoidedNodes(this.#parts)) ? null : full;
+  }
+
   #checkStorage(): Refusal | null {
     const { state, detail } = this.#parts.journal.health();
     return state === "full" ? refuse("storage_full", detail, { retryAfterMs: 5_000 }) : null;
@@ -513,13 +519,11 @@ export class TopicAdmin {
     { factor, configs }: Pick<CheckedTopic, "factor" | "configs">,
     lost: ReadonlySet<number>,
   ): readonly Assignment[] {
-    const { controller, reachable, host } = this.#parts;
-    const { state } = controller;
-    const down = [...state.nodes.keys()].filter((id) => !reachable(id) || host.isUnfit(id));
-    const avoid = new Set([...down, ...fullNodes(this.#parts)]);
+    const { controller, host } = this.#parts;
+    const avoid = avoidedNodes(this.#parts);
     const wish = { partitions, factor: factor ?? defaultFactorMax, configs, avoid };
     const tripMs = (from: number, to: number) => host.tripBetween(from, to);
-    return place(state, { ...wish, lost, tripMs, proposed: this.#proposed });
+    return place(controller.state, { ...wish, lost, tripMs, proposed: this.#proposed });
   }
 }
 

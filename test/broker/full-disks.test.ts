@@ -60,6 +60,20 @@ test("new partitions avoid a full node", async () => {
   expect(leaders.flatMap(({ replicas }) => replicas)).not.toContain(2);
 });
 
+test("a full node makes topics and partitions while most nodes have room", async () => {
+  const { cluster } = await written(3);
+  const { topics } = cluster.broker(2);
+  await fill(cluster, [cluster.node(2)]);
+  await cluster.world.run(1_000);
+  must(await cluster.until(topics.create({ name: "u", partitions: 1 })));
+  must(await cluster.until(topics.addPartitions("u", 2)));
+  must(await cluster.until(cluster.append(2, "u", ["a"])));
+
+  await fill(cluster, [cluster.node(3)]);
+  await cluster.world.run(1_000);
+  expect(await cluster.until(topics.create({ name: "v" }))).toMatchObject({ code: "storage_full" });
+});
+
 test("a node with room warns of the others' full disks, for as long as they are", async () => {
   const { cluster, leader, followers } = await written(3);
   await fill(cluster, followers);
