@@ -284,12 +284,13 @@ export async function askEveryCoordinator<Answer extends { readonly ok: true }>(
   const told = await Promise.all(
     logs.map(async (log) => {
       // A list wakes the unused coordinators, and librdkafka does not repeat one that is refused.
-      if (where === "here") await log.finder.find(findMs, { skipsOffline: true });
+      if (where === "here" && !log.finder.checkReach())
+        await log.finder.find(findMs, { skipsOffline: true });
       const one = await askCoordinator(log, { request, changesNothing: true }, where);
       if (one.ok || where !== "here" || one.code !== "not_leader_or_follower") return one;
-      if (log.finder.now() !== null || log.finder.offline() !== null) return null;
-      // Every node would leave it to another, and the client would take their lists for complete.
-      return refuse("coordinator_load_in_progress", "A coordinator is being elected");
+      if (log.finder.checkReach() || log.finder.offline() !== null) return null;
+      // Every node that Metadata names would leave it to another, and the client would take their lists for complete.
+      return refuse("coordinator_load_in_progress", "A coordinator is being elected, or not heard");
     }),
   );
   const own = told.filter((one) => one !== null);

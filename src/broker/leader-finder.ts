@@ -154,6 +154,14 @@ export class LeaderFinder {
     return cutOff?.() ?? this.#nobody("can be reached");
   }
 
+  /** A leader that this node hears is known. One that it does not hear is forgotten: nothing else may correct an old answer. */
+  checkReach(): boolean {
+    const leader = this.now();
+    if (leader === null || !this.#isAway(leader)) return leader !== null;
+    this.moved(leader, null);
+    return false;
+  }
+
   /** find(), for who only names the leader to a client: no refusal would ever correct what an answer said last. */
   findAnew(timeoutMs: number): Promise<number | Refusal> {
     if (this.here === null) this.#leaderHint = null;

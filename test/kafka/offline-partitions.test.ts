@@ -256,6 +256,33 @@ test("a list does not pass over a coordinator whose election is slow", async () 
   expect(await list()).toEqual([]);
 }, 30_000);
 
+test("a list does not pass over a coordinator beyond a broken link, which Metadata leaves out", async () => {
+  const { cluster, world } = await atFirstNode({ gateway });
+  const broker = cluster.broker(1) as LocalBroker;
+  must(await cluster.until(broker.topics.create({ name: "u", replicas: [[3, 2, 1]] })));
+  must(await cluster.until(cluster.append(1, "u", ["a"])));
+  const topic = broker.internals.topics.byName("u");
+  const list = () => cluster.until(askEveryCoordinator(topic, {}, "here"));
+  cluster.network.cut(1, 3);
+  await world.run(4_000);
+  expect(await list()).toMatchObject({ code: "coordinator_load_in_progress" });
+  await cluster.eventually("a handover", () => cluster.leaderOf("u") === cluster.node(2));
+  await world.run(1_000);
+  expect(await list()).toEqual([]);
+}, 30_000);
+
+test("a list seeks the successor of a dead coordinator, also without a replica", async () => {
+  const { cluster, world } = await atFirstNode({ gateway });
+  await cluster.join();
+  const broker = cluster.broker(1) as LocalBroker;
+  must(await cluster.until(broker.topics.create({ name: "u", replicas: [[3, 2, 4]] })));
+  must(await cluster.until(cluster.append(1, "u", ["a"])));
+  cluster.node(3).crash();
+  await world.run(5_000);
+  const topic = broker.internals.topics.byName("u");
+  expect(await cluster.until(askEveryCoordinator(topic, {}, "here"))).toEqual([]);
+}, 30_000);
+
 test("a list waits for the election that it causes, also without a replica", async () => {
   const { cluster, world } = await atFirstNode({ gateway });
   must(await cluster.until(cluster.broker(1).topics.create({ name: "u", replicas: [[2, 3]] })));
