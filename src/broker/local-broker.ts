@@ -299,6 +299,7 @@ export class LocalBroker implements Broker {
       ...this.#parts.warnings(),
       ...this.#parts.compaction.warnings(),
       ...fullPeersWarning(fullPeers(host)),
+      ...unfitPeersWarning(host),
       ...unkeptWarning(host, logs),
       ...awaitedWarning(host.awaitedLearners(), logs),
       ...leaderlessWarning(logs.leaderless()),
@@ -330,6 +331,15 @@ export class LocalBroker implements Broker {
     controller.recover();
     return this.#parts.disconnectReason() ?? this.#parts.cluster.noLeaderReason(fullPeers(host));
   }
+}
+
+/** Such a node is shown as up, and its heartbeats keep leaders in office that can commit nothing. */
+function unfitPeersWarning(host: ReplicaHost): readonly string[] {
+  const unfit = host.peers().flatMap(({ nodeId }) => (host.isUnfit(nodeId) ? nodeId : []));
+  if (unfit.length === 0) return [];
+  return [
+    `node ${unfit.join(" and ")} takes no records, for its disk or its line: see /readyz there`,
+  ];
 }
 
 function fullPeersWarning(full: readonly number[]): readonly string[] {

@@ -451,6 +451,7 @@ const byNodeId = (a: Copy, b: Copy): number => a.replica.nodeId - b.replica.node
 function nothingLost(silent: ReadonlySet<number>): Refusal {
   const detail = "Cannot recover: the cluster has a leader, and nothing is lost for good";
   const away = silent.size > 0 ? ` as long as node ${[...silent].join(" and ")} may come back` : "";
-  const hint = "A node that is lost: rivulet cluster remove NODE";
+  const hint =
+    "A node that is lost: rivulet cluster remove NODE. One whose disk has failed or hangs counts as whole until you stop it";
   return refuse("policy_violation", `${detail}${away}. ${hint}`);
 }

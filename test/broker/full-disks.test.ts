@@ -83,6 +83,14 @@ test("a node with room warns of the others' full disks, for as long as they are"
   await cluster.eventually("no warning", () => warnings() === "");
 });
 
+test("a node warns of another's failed disk", async () => {
+  const { cluster } = await written(3);
+  cluster.node(3).store.disk.failNext("append", "storage_failed");
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "u" })));
+  await cluster.world.run(1_000);
+  expect(cluster.broker(1).warnings().join()).toContain("node 3 takes no records");
+});
+
 test.each([2, 3])(
   "records are deleted when all of %d disks but the leader's are full",
   async (count) => {
