@@ -82,9 +82,9 @@ function refuseUnsafe({ given, row }: Door, { insecure, behindProxy }: Options):
   if (row.needs === "--insecure" && !insecure)
     throw new WrongUsage(
       `${reached}, and whoever reaches it could read, write and delete everything.\n` +
-        `With keys and TLS:             rivulet start ${given} --secure\n` +
+        "With keys and TLS:             the same command with --secure\n" +
         (behindProxy.length > 0 ? "With keys, TLS by the proxy:   add --auth on\n" : "") +
-        `If the network is yours alone: rivulet start ${given} --insecure`,
+        "If the network is yours alone: the same command with --insecure",
     );
   if (row.needs === "--behind-proxy" && behindProxy.length === 0)
     throw new WrongUsage(

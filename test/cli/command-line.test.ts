@@ -115,7 +115,7 @@ test("--version prints the package's version alone", async () => {
 
 test("a start beyond loopback is refused without --insecure", async () => {
   const { code, err } = await runLine("start --http 0.0.0.0:0");
-  expect(err).toContain("rivulet start --http 0.0.0.0:0 --insecure");
+  expect(err).toContain("the same command with --insecure");
   expect(code).toBe(2);
 });
 

@@ -7,8 +7,8 @@ import { runLine } from "../cli/memory-terminal.ts";
 import { chainedTls, tlsOf } from "../transport/certificates.ts";
 
 for (const [flags, words] of [
-  ["--http 0.0.0.0:1", /0:1 --secure\n.*0:1 --insecure/],
-  ["--kafka 0.0.0.0:1", /--kafka 0.0.0.0:1 --secure/],
+  ["--http 0.0.0.0:1", /with --secure\n.*with --insecure/],
+  ["--kafka 0.0.0.0:1", /--kafka 0.0.0.0:1 can be reached/],
   ["--http 0.0.0.0:1 --secure --auth observe", /--insecure/],
   ["--http 0.0.0.0:1 --tls-cert a --tls-key b", /could read, write/],
   ["--behind-proxy 127.0.0.1", /add --auth on/],
