@@ -485,11 +485,12 @@ export class TopicAdmin {
     return refuse("invalid_replica_assignment", `Cannot place replicas of topic ${name}: ${why}`);
   }
 
-  /** A full node refuses new partitions only where no majority takes records: Kafka's clients would ask no other one. */
+  /** A full node refuses new partitions only where it would miss them, or no majority takes records: Kafka's clients would ask no other one. */
   #checkRoom(): Refusal | null {
+    const { controller, journal } = this.#parts;
     const full = this.#checkStorage();
-    const { nodes } = this.#parts.controller.state;
-    return full === null || hasMajority([...nodes.keys()], avoidedNodes(this.#parts)) ? null : full;
+    if (full === null || journal.health().isStopped === true) return full;
+    return hasMajority([...controller.state.nodes.keys()], avoidedNodes(this.#parts)) ? null : full;
   }
 
   #checkStorage(): Refusal | null {

@@ -74,6 +74,18 @@ test("a full node makes topics and partitions while most nodes have room", async
   expect(await cluster.until(topics.create({ name: "v" }))).toMatchObject({ code: "storage_full" });
 });
 
+test("a node without a byte makes no topic, which it would miss, and be held for", async () => {
+  const { cluster } = await written(3);
+  const { store, broker } = cluster.nodes.find((node) => !node.broker.controller.leads)!;
+  store.disk.capacityBytes = store.disk.usedBytes();
+  // This stops the writer.
+  await cluster.until(cluster.append(1, "t", ["b"]));
+  await cluster.world.run(1_000);
+  const refused = { code: "storage_full", sideEffects: "none" };
+  expect(await cluster.until(broker.topics.create({ name: "u" }))).toMatchObject(refused);
+  must(await cluster.until(broker.cluster.catchUp()));
+});
+
 test("a node with room warns of the others' full disks, for as long as they are", async () => {
   const { cluster, leader, followers } = await written(3);
   await fill(cluster, followers);
