@@ -23,7 +23,7 @@ import { within, type World } from "../world.ts";
 import type { Where } from "./broker.ts";
 import type { CleanupDefaults } from "./cleanup-defaults.ts";
 import type { ClusterView } from "./cluster-view.ts";
-import type { GroupQuery, GroupVerbs } from "./groups.ts";
+import type { GroupQuery, GroupVerbs, Scope } from "./groups.ts";
 import type { KnownTopics } from "./known-topics.ts";
 import type { PartitionLog } from "./partition-log.ts";
 import { verbs } from "./partition-verbs.ts";
@@ -248,7 +248,7 @@ async function listAll<T>(
   const request: RequestOf<"listGroups"> = {
     kind: "listGroups",
     groupId: "",
-    // Mirrors and backups rely on the full list. Metrics ask "here", and must not wait at a node that is cut off.
+    // Mirrors and backups rely on the full list. Metrics must not wait at a node that is cut off.
     ...(whole ? { query: whole } : { confirms: where === "anywhere" }),
   };
   const told = await askEveryCoordinator<Listed>(topic, request, where);
@@ -271,12 +271,13 @@ async function withShareGroups(topics: Topics, query: GroupQuery): Promise<Group
   return { ...query, shareGroupIds: shareGroupIds.sort() };
 }
 
-/** A question for each partition of an internal topic; with "here" for those that this node leads. */
+/** A question for each partition of an internal topic, or for those that this node leads. */
 export async function askEveryCoordinator<Answer extends { readonly ok: true }>(
   topic: Topic | null,
   request: object,
-  where: Where,
+  scope: Scope,
 ): Promise<readonly Answer[] | Refusal> {
+  const where = scope === "own" ? "here" : scope;
   const logs = Array.from(
     { length: topic?.partitions ?? 0 },
     (_, at) => topic?.log(at) ?? [],
@@ -288,7 +289,7 @@ export async function askEveryCoordinator<Answer extends { readonly ok: true }>(
         await log.finder.find(findMs, { skipsOffline: true });
       const one = await askCoordinator(log, { request, changesNothing: true }, where);
       if (one.ok || where !== "here" || one.code !== "not_leader_or_follower") return one;
-      if (log.finder.checkReach() || log.finder.offline() !== null) return null;
+      if (scope === "own" || log.finder.checkReach() || log.finder.offline() !== null) return null;
       // Every node that Metadata names would leave it to another, and the client would take their lists for complete.
       return refuse("coordinator_load_in_progress", "A coordinator is being elected, or not heard");
     }),

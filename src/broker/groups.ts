@@ -22,6 +22,9 @@ export type {
   RequestOf,
 } from "../groups/requests.ts";
 
+/** "here" and "own": what this node coordinates. "here" is one part of a client's list, and is refused where that would lack another. */
+export type Scope = Where | "own";
+
 export interface GroupVerbs {
   /** "here": answers for what this node coordinates, and refuses the rest with `not_coordinator`; only a question
    *  for the offsets of named partitions is passed on. A JoinGroup or SyncGroup waits for its group.
@@ -30,9 +33,9 @@ export interface GroupVerbs {
     request: RequestOf<K>,
     how: { readonly where: Where },
   ): Promise<AnswerOf<K>>;
-  /** "here": those that this node coordinates. With a query: a page of each coordinator, one behind the other. */
+  /** With a query: a page of each coordinator, one behind the other. */
   list(how: {
-    readonly where: Where;
+    readonly where: Scope;
     readonly query?: GroupQuery;
   }): Promise<readonly ListedGroup[] | Refusal>;
   /** Names with configs of their own, where `list` would find the groups. */

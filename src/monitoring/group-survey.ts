@@ -72,7 +72,7 @@ export class GroupSurvey {
 }
 
 async function surveyGroups(parts: SurveyParts, last: SurveyedGroups): Promise<SurveyedGroups> {
-  const listed = await parts.broker.groups.list({ where: "here" });
+  const listed = await parts.broker.groups.list({ where: "own" });
   if ("ok" in listed && listed.code === "coordinator_load_in_progress") return last;
   const names = "ok" in listed ? [] : listed.map(({ groupId }) => groupId).sort();
   const wanted = names.slice(0, groupsMax);
