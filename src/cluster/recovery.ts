@@ -23,7 +23,7 @@
 
 import { hasLostVote } from "../consensus/recollection.ts";
 import { Fault, refuse, refusalOf, type Refusal } from "../errors.ts";
-import type { ReplicaState } from "../journal/journal.ts";
+import type { JournalHealth, ReplicaState } from "../journal/journal.ts";
 import { sleep, type World } from "../world.ts";
 import { placeOf, initialMembersOf, logIdOf, moveOf } from "./initial-members.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
@@ -156,6 +156,9 @@ export class Recovery {
       return otherSurvivors(plan, shown);
     if (plan.controller?.best === null)
       return refuse("policy_violation", "Cannot recover: no survivor has the cluster's metadata");
+    for (const [nodeId, { diskTrouble }] of found.told)
+      if (plan.controller !== null && diskTrouble !== undefined)
+        return unfitSurvivor(nodeId, diskTrouble);
     try {
       if (await this.#scrub.read(unreadIn(found)))
         return await this.recover(clusterId, plan.survivors);
@@ -348,7 +351,8 @@ export class Recovery {
     const latest = await latestState(controller, journal);
     const named = logIdsOf(latest ?? controller.state);
     const elsewhere = named.filter((logId) => !own.copies.has(logId));
-    return { ...own, elsewhere, lastNodeId: latest && lastNodeIdOf(latest) };
+    const diskTrouble = troubleOf(journal.health());
+    return { ...own, elsewhere, diskTrouble, lastNodeId: latest && lastNodeIdOf(latest) };
   }
 
   /** Null: it is gone, starting or stopping, and so no survivor. */
@@ -442,6 +446,17 @@ function otherSurvivors({ survivors: nodes }: RecoveryPlan, shown: readonly numb
 /** Its answer may need its disk. To go on would give up what it alone has. */
 function slowSurvivor(nodeId: number): Refusal {
   const detail = `Cannot recover: node ${nodeId} is running, but has not answered within ${askMs / 1_000} s. Run the command again; or stop that node, so that it counts as lost`;
+  return refuse("policy_violation", detail, { members: { nodeId } });
+}
+
+function troubleOf({ state, detail, oldestFlushMs }: JournalHealth): string | undefined {
+  if (state === "failed") return `has failed (${detail})`;
+  return oldestFlushMs > askMs ? "hangs" : undefined;
+}
+
+/** Its halt would fail, and leave the others halted. */
+function unfitSurvivor(nodeId: number, trouble: string): Refusal {
+  const detail = `Cannot recover: the disk of node ${nodeId} ${trouble}. Nothing was changed. Mend the disk and restart that node; or stop it, so that it counts as lost`;
   return refuse("policy_violation", detail, { members: { nodeId } });
 }
 
