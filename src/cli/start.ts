@@ -15,7 +15,7 @@ import type { FolderHeld } from "../node/storage.ts";
 import type { KafkaOptions } from "../node/kafka-options.ts";
 import type { PeerOptions } from "../node/peering.ts";
 import type { Ending } from "../node/peer-side.ts";
-import { stopWish, type StopWish } from "../node/process.ts";
+import { stopInOrder, stopWish, type StopWish } from "../node/process.ts";
 import { notifyWhenReady } from "../node/systemd.ts";
 import { Fault, reportUnexpected } from "../errors.ts";
 import type { Option } from "../options/option.ts";
@@ -98,7 +98,7 @@ async function runOnce(
   for (const warning of labelWarnings(node.broker.controller.state)) log.write("warn", warning);
   const end = await Promise.race([wish, node.ended]);
   const why = "next" in end ? end.why.message : end.why;
-  await stop(node, { why, log, graceMs: options.stopTimeoutMs });
+  await stopInOrder(node, { world: systemWorld, why, log, graceMs: options.stopTimeoutMs });
   return end;
 }
 
@@ -370,15 +370,4 @@ function clusterLines(
     ...(tls?.authority ? [] : [`  Add a node  rivulet cluster add --url ${url}`]),
     ...(reason === null ? [] : [`  NOT SERVING ${reason}`]),
   ];
-}
-
-async function stop(
-  node: RunningNode,
-  { why, log, graceMs }: { readonly why: string; readonly log: Log; readonly graceMs: number },
-): Promise<void> {
-  log.write("info", "Stopping", { why });
-  const began = systemWorld.monotonic();
-  await node.stop({ graceMs });
-  const tookMs = Math.round(systemWorld.monotonic() - began);
-  log.write("info", "Stopped", { tookMs });
 }

@@ -1,6 +1,6 @@
 // A node as a process: what ends it, and how.
 //
-//   SIGTERM, SIGINT, SIGHUP        stop in order: answer, flush
+//   SIGTERM, SIGINT, SIGHUP        stop in order: answer, flush; a disk that hangs is waited for, with a warning
 //   SIGHUP, with TLS files         read them again instead
 //   SIGHUP, without a terminal     nothing: the runtimes do not tell whether nohup has asked for that
 //   the launcher's pipe ends       the same: the launcher is dead
@@ -12,11 +12,14 @@
 
 import { createReadStream } from "node:fs";
 import process from "node:process";
+import { flushMsMax } from "../consensus/liveness/node-health.ts";
 import type { World } from "../world.ts";
 import type { Log } from "./logs.ts";
+import type { RunningNode } from "./node.ts";
 
 /** Signals closer together than this are one. */
 const sameWishMs = 1_000;
+const lookMs = 1_000;
 const signals = { SIGINT: 2, SIGTERM: 15, SIGHUP: 1 } as const;
 
 /** Why the process should stop. */
@@ -46,6 +49,31 @@ export function stopWish(world: World, log: Log, reload?: () => void): Promise<S
     watchLauncher(() => wish("the launcher is gone", 1));
     dieOfTheUnexpected(log);
   });
+}
+
+export interface StopOptions {
+  readonly world: World;
+  readonly log: Log;
+  readonly why: string;
+  readonly graceMs: number;
+}
+
+/** Waits for a disk that hangs without a limit, and says so once. */
+export async function stopInOrder(
+  node: Pick<RunningNode, "stop" | "broker">,
+  { world, log, why, graceMs }: StopOptions,
+): Promise<void> {
+  log.write("info", "Stopping", { why });
+  const began = world.monotonic();
+  const look = (): void => {
+    const waitedMs = Math.round(node.broker.internals.journal.health().oldestFlushMs);
+    const use = "a further signal leaves at once; the next start recovers";
+    if (waitedMs < flushMsMax) timer = world.setTimer(lookMs, look);
+    else log.write("warn", "The stop waits for a disk that hangs", { waitedMs, use });
+  };
+  let timer = world.setTimer(lookMs, look);
+  await node.stop({ graceMs }).finally(() => timer.cancel());
+  log.write("info", "Stopped", { tookMs: Math.round(world.monotonic() - began) });
 }
 
 /** The launcher holds the other end of a pipe; it ends when the launcher does, even by kill -9. */

@@ -6,6 +6,9 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { encodeIdentity, openIdentity } from "../../src/node/data-folder.ts";
+import type { Log } from "../../src/node/logs.ts";
+import { stopInOrder } from "../../src/node/process.ts";
+import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { startNodeProcess } from "../durability/node-process.ts";
 
 const main = join(import.meta.dirname, "..", "..", "src", "main.ts");
@@ -44,4 +47,19 @@ test("a node without a terminal, as under nohup, outlives SIGHUP", async () => {
   } finally {
     await rm(data, { recursive: true, force: true });
   }
+}, 20_000);
+
+test("a stop that waits for a hanging disk says so once, and ends when the disk answers", async () => {
+  const cluster = await BrokerCluster.of(1);
+  const { world } = cluster;
+  const { broker, diskMs } = cluster.node(1);
+  diskMs.append = 20_000;
+  void broker.topics.create({ name: "t", partitions: 1 });
+  await world.run(100);
+  diskMs.append = 1;
+  const said: string[] = [];
+  const log: Log = { level: "info", write: (_, message) => void said.push(message) };
+  const node = { broker, stop: () => broker.close() };
+  await cluster.until(stopInOrder(node, { world, log, why: "SIGTERM", graceMs: 0 }), 60_000);
+  expect(said).toEqual(["Stopping", "The stop waits for a disk that hangs", "Stopped"]);
 }, 20_000);
