@@ -123,7 +123,11 @@ async function checkNode(target: Target | null): Promise<readonly CheckResult[]>
 
 function checkPorts({ kafka, peer }: VisitedNode): Promise<readonly CheckResult[]> {
   const ports = [
-    ["Kafka port", kafka, "Kafka's clients are sent there: see its firewall and --kafka-advertise"],
+    [
+      "Kafka port",
+      kafka,
+      "A node that a bad disk keeps behind closes this port itself. If it is ready, see its firewall and --kafka-advertise",
+    ],
     [
       "peer port",
       // The nodes of the demo and of tests share a process, and have none.

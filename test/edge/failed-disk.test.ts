@@ -11,6 +11,7 @@ import { Security } from "../../src/security/security.ts";
 import { startCluster } from "../../src/testing/index.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { must } from "../broker/harness.ts";
+import { runLine } from "../cli/memory-terminal.ts";
 import { until } from "../world/real-time.ts";
 
 function holdBy(security: Security, cluster: DiskHoldParts["cluster"]): void {
@@ -99,6 +100,8 @@ test("the Kafka port is closed while the node is behind, and opens again once it
   catchUp.mockResolvedValue(refuse("request_timed_out", "Its disk takes no changes"));
   await until(() => open.destroyed, "the end of an open connection");
   expect(await takesCallers()).toBe(false);
+  const { out } = await runLine(`doctor --url ${cluster.url}`);
+  expect(out).toMatch(/^WARN +node 2 +Kafka port .*\n +-> .*closes this port itself/m);
 
   const squatter = createServer().listen(port, "127.0.0.1");
   behind.mockRestore();
