@@ -449,14 +449,15 @@ function slowSurvivor(nodeId: number): Refusal {
   return refuse("policy_violation", detail, { members: { nodeId } });
 }
 
-function troubleOf({ state, detail, oldestFlushMs }: JournalHealth): string | undefined {
+function troubleOf({ state, isStopped, detail, oldestFlushMs }: JournalHealth): string | undefined {
   if (state === "failed") return `has failed (${detail})`;
+  if (isStopped === true) return `is full to the last byte (${detail})`;
   return oldestFlushMs > askMs ? "hangs" : undefined;
 }
 
 /** Its halt would fail, and leave the others halted. */
 function unfitSurvivor(nodeId: number, trouble: string): Refusal {
-  const detail = `Cannot recover: the disk of node ${nodeId} ${trouble}. Nothing was changed. Mend the disk and restart that node; or stop it, so that it counts as lost`;
+  const detail = `Cannot recover: the disk of node ${nodeId} ${trouble}. Nothing was changed. Make room there, or mend the disk and restart the node; or stop it, so that it counts as lost`;
   return refuse("policy_violation", detail, { members: { nodeId } });
 }
 

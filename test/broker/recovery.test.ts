@@ -309,14 +309,17 @@ test("all replicas of a recovered partition know the same voters", async () => {
 test.each([
   ["has failed", 2],
   ["has failed", 3],
+  ["is full", 2],
   ["hangs", 2],
   ["hangs", 3],
 ])("a survivor whose disk %s is named by node %d, and nobody is halted", async (fate, asked) => {
   const cluster = await BrokerCluster.of(3);
   must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas: [[1, 2, 3]] })));
   await cluster.world.run(1_000);
-  if (fate === "hangs") cluster.node(3).diskMs.append = 600_000;
-  else cluster.node(3).store.disk.failNext("append", "storage_failed");
+  const { diskMs, store } = cluster.node(3);
+  if (fate === "hangs") diskMs.append = 600_000;
+  else if (fate === "is full") store.disk.capacityBytes = 0;
+  else store.disk.failNext("append", "storage_failed");
   must(await cluster.until(cluster.append(1, "t", ["a"])));
   cluster.node(1).crash();
   const { clusterId } = cluster.broker(2).status();
@@ -326,7 +329,7 @@ test.each([
   await cluster.world.run(6_000);
   expect(await cluster.until(cluster.broker(asked).cluster.recover(clusterId))).toMatchObject({
     code: "policy_violation",
-    detail: expect.stringContaining("the disk of node 3"),
+    detail: expect.stringContaining(`the disk of node 3 ${fate}`),
   });
   expect(cluster.living.some(({ wasHalted }) => wasHalted)).toBe(false);
 
