@@ -58,7 +58,7 @@ function kafkaPort() {
   const addresses = new Addresses(broker, { advertise: null });
   const services = new Services({ broker, addresses, security, world, settings: {}, logDir: "" });
   const dispatcher = new Dispatcher(services, (work) => world.defer(work));
-  const session = { admit: () => undefined, caller: anonymous };
+  const session = { admit: () => undefined, admitAnswer: () => undefined, caller: anonymous };
   return (asked: Asked) => {
     const bytes = requestBytes(asked).subarray(4);
     const client = { session, address: "a", signal, budget: new Budget(world), keep: () => 0 };
