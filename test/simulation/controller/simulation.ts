@@ -196,14 +196,15 @@ function failReads({ site, clients }: Scene, random: Stream): void {
     site.run(someMs(random));
   }
   for (const machine of site.machines) machine.readErrors.share = 0;
-  const isOver = ({ isOn, broker, failure }: Machine): boolean =>
-    isOn ? broker !== null : failure?.code === "storage_failed";
-  if (!site.waitFor(() => site.machines.every(isOver), 20_000))
+  if (!site.waitFor(() => site.machines.every(hasEndedStart), 20_000))
     throw new Violation(
       "liveness",
       "a start is stuck, or blames something else, after failed reads",
     );
 }
+
+const hasEndedStart = ({ isOn, broker, failure }: Machine): boolean =>
+  isOn ? broker !== null : failure?.code === "storage_failed";
 
 function join(scene: Scene, random: Stream): void {
   const { site } = scene;
