@@ -69,6 +69,7 @@ export class Applier {
   #unreadable = logIndex(0);
   #hasPassedOver = false;
   #willRetry = false;
+  #hasFailedRead = false;
 
   constructor(parts: ApplierParts) {
     this.#parts = parts;
@@ -96,6 +97,11 @@ export class Applier {
     const { damage, snapshotIndex } = this.#parts.journal.state(this.#parts.replica);
     const isSaved = damage.some((one) => one.isPassedOver === true && one.index! <= snapshotIndex);
     return this.#hasPassedOver || isSaved;
+  }
+
+  /** From a read error, as retryLater() hears of it, until a load() has ended well. */
+  get hasFailedRead(): boolean {
+    return this.#hasFailedRead;
   }
 
   /** Committed entries, in order. Left alone while the machine is behind them: load() reads them from the journal. So it does
@@ -129,6 +135,7 @@ export class Applier {
 
   /** After a failed read, once for all who met it: on a quiet log nothing else would end a wait for the state. */
   retryLater(load: () => void): void {
+    this.#hasFailedRead = true;
     if (this.#willRetry) return;
     this.#willRetry = true;
     this.#parts.world.setTimer(retryMs, () => {
@@ -158,10 +165,11 @@ export class Applier {
       if (this.#stopped !== null) throw this.#stopped;
       // Once more where the log began anew meanwhile.
       while (!this.#restored) await this.#restore();
-      if (this.loaded) return;
+      if (this.loaded) break;
       await this.#replayPage();
       await nextTurn(this.#parts.world);
     }
+    this.#hasFailedRead = false;
   }
 
   /** From the newest durable state. Where that is lost: from the journal's copy of it, else from the log's start, if all of it

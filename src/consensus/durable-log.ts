@@ -140,6 +140,11 @@ export class DurableLog {
     return this.configurations.isSoleVoter(this.#parts.raftId);
   }
 
+  /** It has no learner either. */
+  get isAlone(): boolean {
+    return this.configurations.isAlone(this.#parts.raftId);
+  }
+
   /** What a sole voter sends for entries that it has lost: a learner's, else something in their place. Null: it is none, or
    *  has lost none at `lo`. Rejects where the journal, the machine or a learner cannot tell yet. */
   async fillIn(range: { readonly lo: number; readonly end: number }): Promise<ReadResult | null> {

@@ -7,18 +7,17 @@
 //                                         cold         damaged, with peers: votes if its vote is known, and at most stands in
 //
 // Promise: one step a turn of the host; what is acknowledged was durable before; a core whose flush failed is made anew from
-// the journal; a deposed leader tells at once that the fate of its proposals is not known. Left to others: the turn (host.ts),
-// the core's work (raft-driver.ts), which nodes live (node-liveness.ts).
+// the journal. Left to others: the turn (host.ts), the core's work (raft-driver.ts), who hears of a new role (role-keeper.ts),
+// which nodes live (node-liveness.ts).
 
 import type { Message, RawNode } from "../../raft/index.ts";
 import { assert } from "../assert.ts";
-import { doubted, Fault, refusalOf, type Done, type Refusal } from "../errors.ts";
+import { Fault, refusalOf, type Done, type Refusal } from "../errors.ts";
 import type { LogStart } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
-import { logIndex, term } from "../quantities.ts";
+import { logIndex } from "../quantities.ts";
 import type { LocalReplicaId, LogIndex, Offset, Term } from "../quantities.ts";
-import { enterLeadership, heartbeatOf } from "./liveness/quiescence.ts";
-import { needsTicks, onlyProbes, tickCore } from "./liveness/quiescence.ts";
+import { heartbeatOf, needsTicks, onlyProbes, tickCore } from "./liveness/quiescence.ts";
 import { ElectionTrigger, takeOver } from "./election-trigger.ts";
 import { initialConfiguration, soleVoter } from "./configuration.ts";
 import { RaftDriver } from "./raft-driver.ts";
@@ -34,8 +33,9 @@ import { ReadBarriers } from "./read-barriers.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import type { EntryDraft, Proposed, Replica, Role, StateMachine, NewLogStart } from "./replica.ts";
 import type { InitialMembers, MemberProgress, Members, MembersTarget } from "./replica.ts";
+import { RoleKeeper } from "./role-keeper.ts";
 import type { StateStore } from "./state-store.ts";
-import { deposed, failover, notLeader, otherLeader, type FoundDamage } from "./replica-faults.ts";
+import { failover, notLeader, otherLeader, type FoundDamage } from "./replica-faults.ts";
 import type { LivenessListener } from "./liveness/node-liveness.ts";
 import type { StateMark } from "./wire/state-packets.ts";
 import type { InitialConfiguration } from "./wire/initial-configuration.ts";
@@ -45,7 +45,6 @@ export class HostedReplica implements Replica, LivenessListener {
   readonly logId: string;
   readonly identity: ReplicaIdentity;
   readonly raftId: number;
-  hasFailedRead = false;
   readonly #context: ReplicaContext;
   readonly #machine: StateMachine;
   readonly #log: DurableLog;
@@ -53,15 +52,12 @@ export class HostedReplica implements Replica, LivenessListener {
   readonly #elections: ElectionTrigger;
   readonly #membership: Membership;
   readonly #waiters: LeadWaiters;
+  readonly #roles: RoleKeeper;
   #barriers: ReadBarriers | null = null;
-  #role: Role;
-  #ready = false;
   /** Why nothing works any more; null while something does. */
   #ended: Fault | null = null;
   /** What this replica once acknowledged is not whole, and it has peers that have it. */
   #damage: FoundDamage | null = null;
-  /** Index of the configuration with which the leadership was entered. */
-  #enteredAt = 0;
 
   constructor(
     context: ReplicaContext,
@@ -99,13 +95,23 @@ export class HostedReplica implements Replica, LivenessListener {
     });
     this.#membership = new Membership(context, this.logId);
     this.#waiters = new LeadWaiters(world, this.logId);
-    // A sole voter is the only leader there can be, also before it campaigned.
-    this.#role = { leader: false, term: state.hardState.term, leaderId: this.#alone ? nodeId : 0 };
+    this.#roles = new RoleKeeper({
+      context,
+      ...identity,
+      log: this.#log,
+      driver: this.#driver,
+      machine,
+      membership: this.#membership,
+      waiters: this.#waiters,
+      standsIn: () => this.#standsIn,
+      forget: () => context.liveness?.forget(this, this.logId),
+      load: () => void this.load(),
+    });
     this.#damage = this.#findDamage();
   }
 
   get role(): Role {
-    return this.#role;
+    return this.#roles.role;
   }
 
   get members(): Members {
@@ -115,12 +121,17 @@ export class HostedReplica implements Replica, LivenessListener {
   get acks(): Replica["acks"] {
     return this.#driver.acks;
   }
+
   get ready(): boolean {
-    return this.#ready;
+    return this.#roles.isReady;
   }
 
   get damaged(): boolean {
     return this.#damage !== null;
+  }
+
+  get hasFailedRead(): boolean {
+    return this.#log.feed.hasFailedRead;
   }
 
   get isHalted(): boolean {
@@ -187,23 +198,23 @@ export class HostedReplica implements Replica, LivenessListener {
     if (this.#ended !== null) return refusalOf(this.#ended);
     // The core may follow another leader since this turn's messages, and have cut its log.
     const core = this.#driver.node?.core;
-    if (!this.#ready || core?.role !== "leader" || core.term !== expectedTerm)
-      return notLeader(this.logId, expectedTerm, this.#role);
+    if (!this.ready || core?.role !== "leader" || core.term !== expectedTerm)
+      return notLeader(this.logId, expectedTerm, this.role);
     assert(
       draft.baseOffset === this.nextOffset,
       () => `Proposal must begin at offset ${this.nextOffset}, got ${draft.baseOffset}`,
     );
     const time = Math.max(this.clock(), draft.timeMin ?? 0);
-    if (!this.#alone) this.#membership.appends();
+    if (!this.#log.isAlone) this.#membership.appends();
     const proposed = this.#driver.propose({ ...draft, time });
     if (!proposed.ok || proposed.term !== expectedTerm)
-      return notLeader(this.logId, expectedTerm, this.#role);
+      return notLeader(this.logId, expectedTerm, this.role);
     this.#context.changed(this);
     return { ok: true, index: logIndex(proposed.index), term: expectedTerm, time };
   }
 
   lead(): Promise<Term> {
-    if (this.#ready) return Promise.resolve(this.#role.term);
+    if (this.ready) return Promise.resolve(this.role.term);
     const hindrance = this.#ended ?? this.#damage?.fault ?? otherLeader(this);
     if (hindrance !== null) return Promise.reject(hindrance);
     const ready = this.#waiters.untilReady();
@@ -214,7 +225,7 @@ export class HostedReplica implements Replica, LivenessListener {
 
   leader(timeoutMs: number): Promise<number> {
     if (this.#ended !== null) return Promise.reject(this.#ended);
-    if (this.#ready || otherLeader(this) !== null) return Promise.resolve(this.#role.leaderId);
+    if (this.ready || otherLeader(this) !== null) return Promise.resolve(this.role.leaderId);
     const known = this.#waiters.untilLeader(timeoutMs);
     if (this.#damage === null) this.#elections.use();
     void this.load();
@@ -233,13 +244,13 @@ export class HostedReplica implements Replica, LivenessListener {
 
   confirmMembers(): Promise<Done> {
     return this.#membership.confirm(this.#log.configurations.index, () =>
-      this.propose(noopPayload(this.nextOffset, this.clock()), this.#role.term),
+      this.propose(noopPayload(this.nextOffset, this.clock()), this.role.term),
     );
   }
 
   progress(): readonly MemberProgress[] {
     const { node, sendings } = this.#driver;
-    if (node === null || !this.#role.leader) return [];
+    if (node === null || !this.role.leader) return [];
     return this.#membership.progress(node, this.lastIndex, this.#context.liveness, sendings);
   }
 
@@ -255,7 +266,7 @@ export class HostedReplica implements Replica, LivenessListener {
     if (this.#ended !== null) return refusalOf(this.#ended);
     const draft = this.#log.starts.draft(start, this);
     if (draft === null) return this.#log.starts.settled();
-    const proposed = this.propose(draft, this.#role.term);
+    const proposed = this.propose(draft, this.role.term);
     return proposed.ok ? this.#log.starts.waitFor(proposed.index) : proposed;
   }
 
@@ -263,7 +274,7 @@ export class HostedReplica implements Replica, LivenessListener {
   receive(message: Message<Payload>): void {
     const isAside = this.#damage?.votes === false && this.#ended === null;
     if (isAside && this.#context.liveness?.followSender(this, message) === true)
-      this.#ledBy(nodeOf(message.from), message.term);
+      this.#roles.ledBy(nodeOf(message.from), message.term);
     const node = this.#admits(message) ? this.#driver.start() : null;
     if (node === null) {
       this.#context.counters.messagesIgnored += 1;
@@ -290,9 +301,9 @@ export class HostedReplica implements Replica, LivenessListener {
   tick(scope: "all" | "urgent"): boolean {
     const { node } = this.#driver;
     const { liveness } = this.#context;
-    if (node === null || this.#alone || liveness === null) return false;
+    if (node === null || this.#log.isAlone || liveness === null) return false;
     if (this.#standsIn && !this.#elections.standIn.gives(node)) {
-      this.#lose(this.#damage!.fault);
+      this.#roles.lose(this.#damage!.fault);
       return false;
     }
     const isBusy = this.#standsIn || this.#elections.watchReads(node, this.#log.feed);
@@ -301,7 +312,7 @@ export class HostedReplica implements Replica, LivenessListener {
     if (idles && !this.#membership.commitUntold(node)) return !rests;
     if (this.#elections.ticks(node)) this.#driver.guarded(() => tickCore(node, liveness));
     if (idles) this.#membership.commitTold(node);
-    if (this.#role.leader) this.#membership.tick(node, this.lastIndex);
+    if (this.role.leader) this.#membership.tick(node, this.lastIndex);
     this.#context.changed(this);
     return true;
   }
@@ -315,9 +326,9 @@ export class HostedReplica implements Replica, LivenessListener {
 
   /** The role follows at once: a late message of that leader would hide that it was gone. */
   leaderGone(): number | null {
-    if (!this.#takesPart) this.#ledBy(0, this.#role.term);
+    if (!this.#takesPart) this.#roles.ledBy(0, this.role.term);
     const rank = this.#elections.leaderGone();
-    if (this.#driver.node !== null) this.#followRole(this.#driver.node);
+    if (this.#driver.node !== null) this.#roles.follow(this.#driver.node);
     return rank;
   }
 
@@ -334,7 +345,7 @@ export class HostedReplica implements Replica, LivenessListener {
   }
 
   nodeChanged(): number | null {
-    if (this.#driver.node !== null && !this.#alone) this.#context.ticking(this);
+    if (this.#driver.node !== null && !this.#log.isAlone) this.#context.ticking(this);
     return this.#elections.nodeHeard();
   }
 
@@ -348,7 +359,7 @@ export class HostedReplica implements Replica, LivenessListener {
     const { mending } = this.#context;
     if (!this.#takesPart || !(await mending.lastResort(this, this.#log, this.#elections))) return;
     if (!this.#takesPart || this.#findDamage() !== null) return;
-    if (this.#standsIn) this.#lose(this.#damage!.fault);
+    if (this.#standsIn) this.#roles.lose(this.#damage!.fault);
     this.#damage = null;
     this.#elections.use();
   }
@@ -356,7 +367,7 @@ export class HostedReplica implements Replica, LivenessListener {
   /** Commits what the last run of a sole voter left uncommitted; nothing to do for most. Resolves also when the disk takes
    *  no write: then the records up to the recorded commit are readable. */
   async recoverTail(): Promise<void> {
-    if (this.commitIndex >= this.lastIndex || this.#damage !== null || !this.#alone) return;
+    if (this.commitIndex >= this.lastIndex || this.#damage !== null || !this.#log.isAlone) return;
     const settled = this.#waiters.untilTail();
     this.#elections.use();
     await settled;
@@ -368,7 +379,7 @@ export class HostedReplica implements Replica, LivenessListener {
     if (this.#driver.node === null) return false;
     this.#barriers?.ask(() => this.#driver.readIndex());
     this.#driver.turn();
-    if (!this.#alone) this.#context.ticking(this);
+    if (!this.#log.isAlone) this.#context.ticking(this);
     return this.#driver.busy;
   }
 
@@ -388,7 +399,7 @@ export class HostedReplica implements Replica, LivenessListener {
     if (this.#ended !== null) return;
     this.#ended = fault;
     this.#log.feed.stop(fault);
-    this.#lose(fault);
+    this.#roles.lose(fault);
     this.#waiters.failed(fault);
     this.#barriers?.failed(refusalOf(fault));
   }
@@ -396,10 +407,6 @@ export class HostedReplica implements Replica, LivenessListener {
   /** Resolves when no write is under way. */
   settled(): Promise<void> {
     return this.#log.settled();
-  }
-
-  get #alone(): boolean {
-    return this.#log.configurations.isAlone(this.raftId);
   }
 
   get #takesPart(): boolean {
@@ -425,14 +432,14 @@ export class HostedReplica implements Replica, LivenessListener {
       progress: () => this.progress(),
       onStarted: (node) => this.#elections.onStarted(node),
       onReady: (node, reads) => {
-        this.#followRole(node);
+        this.#roles.follow(node);
         for (const { request, index } of reads) this.#barriers?.answered(request, index);
         if (reads.length > 0) this.#passBarriers();
       },
       onApplied: () => this.#onApplied(),
       onFlushed: (index) => this.#machine.onFlushed?.(index),
       onFailed: (fault) => {
-        this.#lose(fault);
+        this.#roles.lose(fault);
         this.#waiters.failed(fault);
       },
       onMayStart: () => {
@@ -448,7 +455,7 @@ export class HostedReplica implements Replica, LivenessListener {
 
   async #asLeader(work: (node: RawNode<Payload>) => Promise<Done>): Promise<Done> {
     const { node } = this.#driver;
-    if (node === null || !this.#ready) return notLeader(this.logId, this.#role.term, this.#role);
+    if (node === null || !this.ready) return notLeader(this.logId, this.role.term, this.role);
     this.#context.changed(this);
     return work(node);
   }
@@ -463,90 +470,29 @@ export class HostedReplica implements Replica, LivenessListener {
     return entries.length === 0 || this.#context.received.bytes < limits.receivedBytesMax;
   }
 
-  /** A damaged replica has no core, but others on this node want to know who leads; 0: nobody. */
-  #ledBy(leaderId: number, at: number): void {
-    if (leaderId === this.#role.leaderId && at === this.#role.term) return;
-    this.#role = { leader: false, term: term(at), leaderId };
-    this.#machine.onRole(this.#role);
-    if (leaderId !== 0) this.#waiters.ledBy(leaderId);
-  }
-
   #onApplied(): void {
     const { configurations, feed } = this.#log;
-    if (configurations.index !== this.#enteredAt) this.#reconfigured(this.#driver.node!);
-    if (!feed.loaded && !this.#role.leader) void this.load();
+    if (this.#roles.isReconfigured) this.#reconfigured(this.#driver.node!);
+    if (!feed.loaded && !this.role.leader) void this.load();
     this.#membership.applied(configurations, this.commitIndex);
     this.#passBarriers();
-    this.#becomeReady();
+    this.#roles.becomeReady();
   }
 
   /** Who is left alone by a change leads, also one that only stood in: nobody tells it so. */
   #reconfigured(node: RawNode<Payload>): void {
-    this.#enterLeadership(node);
+    this.#roles.enter(node);
     // Others may have now what is lost here. Its vote they still need: they may not have heard yet who takes part.
     if (!this.members.joint && this.#findDamage()?.votes === true)
       this.#driver.inTurn(() => this.lookForDamage());
-    if (!this.#alone) return;
+    if (!this.#log.isAlone) return;
     this.#damage = null;
-    this.#followRole(node);
-    if (!this.#role.leader) this.#driver.inTurn(takeOver);
+    this.#roles.follow(node);
+    if (!this.role.leader) this.#driver.inTurn(takeOver);
   }
 
   #passBarriers(): void {
     if (this.#log.feed.loaded) this.#barriers?.applied(this.commitIndex);
-  }
-
-  #followRole(node: RawNode<Payload>): void {
-    const { role, lead, term: at } = node.core;
-    const before = this.#role;
-    const leader = role === "leader" && !this.#standsIn;
-    const leaderId = this.#alone ? this.identity.nodeId : nodeOf(this.#standsIn ? 0 : lead);
-    if (before.leader === leader && before.term === at && before.leaderId === leaderId) return;
-    this.#role = { leader, term: term(at), leaderId };
-    // A candidate of the same term becomes the leader.
-    if (leader && (!before.leader || before.term !== at)) {
-      this.#context.counters.elections += 1;
-      this.#membership.begin(this.lastIndex);
-    }
-    this.#enterLeadership(node);
-    this.#machine.onRole(this.#role);
-    if (before.leader && (!leader || before.term !== at)) this.#deposed();
-    this.#membership.ledBy(leaderId);
-    if (leaderId !== 0 && leaderId !== this.identity.nodeId) this.#waiters.ledBy(leaderId);
-  }
-
-  /** Not a stand-in's: its role stays the same when it steps down, so heartbeats would name it for ever. */
-  #enterLeadership(node: RawNode<Payload>): void {
-    this.#enteredAt = this.#log.configurations.index;
-    const { liveness } = this.#context;
-    if (this.#alone || this.#standsIn) liveness?.forget(this, this.logId);
-    else if (liveness !== null) enterLeadership(liveness.leaders, this.logId, node);
-  }
-
-  /** A new leader may have what was proposed here, or not. */
-  #deposed(): void {
-    const refusal = deposed(this.logId);
-    this.#context.counters.leadershipsLost += 1;
-    this.#ready = false;
-    this.#log.starts.lost(refusal);
-    this.#membership.lost(refusal);
-    this.#machine.onLost(this.#undecided(), refusal);
-  }
-
-  /** The first entry that may be lost, durable or not. A snapshot may have taken the machine on. */
-  #undecided(): LogIndex {
-    return logIndex(Math.max(this.commitIndex, this.#log.feed.applied) + 1);
-  }
-
-  #becomeReady(): void {
-    if (this.#ready || !this.#role.leader || this.confirmedTerm !== this.#role.term) return;
-    this.#waiters.confirmed();
-    const { loaded } = this.#log.feed;
-    if (!loaded && (this.#waiters.any || !this.#alone)) void this.load();
-    if (!loaded || this.#log.awaitsClock(() => this.#becomeReady())) return;
-    this.#ready = true;
-    this.#machine.onReady(this.#role.term);
-    this.#waiters.ready(this.#role.term, this.identity.nodeId);
   }
 
   async load(): Promise<Fault | null> {
@@ -556,8 +502,7 @@ export class HostedReplica implements Replica, LivenessListener {
     } catch (error) {
       if (this.#ended === null) this.#waiters.failed(error);
       if (!(error instanceof Fault)) throw error;
-      this.hasFailedRead = error.code === "storage_failed";
-      if (this.hasFailedRead) this.#log.feed.retryLater(() => void this.load());
+      if (error.code === "storage_failed") this.#log.feed.retryLater(() => void this.load());
       // A damaged state is in no list of the journal. Elected, this replica would never become ready.
       if (error.code === "storage_damaged" && this.#takesPart && !this.#log.isSoleVoter)
         this.#stepAside(this.#findDamage() ?? { fault: error, votes: true });
@@ -565,22 +510,8 @@ export class HostedReplica implements Replica, LivenessListener {
     }
     this.#log.starts.applyLogStart();
     this.#passBarriers();
-    this.#becomeReady();
+    this.#roles.becomeReady();
     return null;
-  }
-
-  /** Steps down; what is not committed may or may not come to be, also at a sole voter: its write may be under way. */
-  #lose(fault: Fault): void {
-    const ran = this.#driver.node !== null;
-    this.#ready = false;
-    this.#driver.end();
-    this.#context.liveness?.forget(this, this.logId);
-    this.#role = { ...this.#role, leader: false, leaderId: this.#alone ? this.identity.nodeId : 0 };
-    const refusal = doubted(refusalOf(fault));
-    this.#log.starts.lost(refusal);
-    this.#membership.lost(refusal);
-    if (ran) this.#machine.onRole(this.#role);
-    this.#machine.onLost(this.#undecided(), refusal);
   }
 
   /** Of a sole voter none: what is whole here is all there is, and learners get it from nobody else. */
@@ -592,7 +523,7 @@ export class HostedReplica implements Replica, LivenessListener {
   #stepAside(damage: FoundDamage | null): void {
     if (damage === null || !this.#takesPart || (this.#damage !== null && damage.votes)) return;
     const { fault } = (this.#damage = damage);
-    this.#lose(fault);
+    this.#roles.lose(fault);
     this.#waiters.failed(fault);
     this.#barriers?.failed(refusalOf(fault));
     this.#context.damaged({ logId: this.logId, identity: this.identity, fault });

@@ -6,7 +6,7 @@
 //
 // Promise: one Ready a turn; a batch is held from the call that brought it until the journal has it, and a page until the
 // messages made of it have left; a response leaves, or is stepped, when everything that it speaks of is durable; nothing
-// is told to a core from within its own calls. Left to others: what a role means to callers (hosted-replica.ts), the log
+// is told to a core from within its own calls. Left to others: what a role means to callers (role-keeper.ts), the log
 // (durable-log.ts), lanes (message-sender.ts).
 
 import { isStorageThread, leaveJointChange, payloadBytes } from "../../raft/index.ts";

@@ -16,7 +16,7 @@
 // Promise: nothing else happens while nobody asks in vain.
 // It is as safe as the vote of a damaged replica: to Raft this is a leader
 // like any other, which knows its terms, its vote and where its log ends, and entries that it cannot read are never sent; it
-// takes no records from callers. Left to others: that nobody outside of the group takes it for a leader (hosted-replica.ts).
+// takes no records from callers. Left to others: that nobody outside of the group takes it for a leader (role-keeper.ts).
 
 import { voteRequest, type RawNode } from "../../raft/index.ts";
 import type { Message } from "../../raft/types.ts";

@@ -51,8 +51,8 @@ export const drawnMutants: readonly Mutant[] = [
   },
   {
     id: "a leader takes writes before it knows the time",
-    file: "src/consensus/hosted-replica.ts",
-    find: " || this.#log.awaitsClock(() => this.#becomeReady())",
+    file: "src/consensus/role-keeper.ts",
+    find: "if (log.awaitsClock(() => this.becomeReady())) return;",
     replace: "",
     faults: ["downtime"],
   },

@@ -142,9 +142,9 @@ export const interruptionMutants: readonly Mutant[] = [
   },
   {
     id: "heartbeats name a stand-in that has stepped down",
-    file: "src/consensus/hosted-replica.ts",
-    find: "this.#alone || this.#standsIn) liveness?.forget",
-    replace: "this.#alone) liveness?.forget",
+    file: "src/consensus/role-keeper.ts",
+    find: "log.isAlone || standsIn()) forget",
+    replace: "log.isAlone) forget",
     test: "test/consensus/damage.test.ts",
   },
   {
@@ -241,7 +241,7 @@ export const interruptionMutants: readonly Mutant[] = [
   {
     id: "a replica that takes no part names its last leader for ever",
     file: "src/consensus/hosted-replica.ts",
-    find: "if (!this.#takesPart) this.#ledBy(0, this.#role.term);",
+    find: "if (!this.#takesPart) this.#roles.ledBy(0, this.role.term);",
     replace: "",
     test: "test/broker/former-leaders.test.ts",
   },

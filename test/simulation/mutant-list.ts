@@ -377,15 +377,15 @@ export const hostMutants: readonly Mutant[] = [
   },
   {
     id: "a deposed leader does not tell its proposers",
-    file: "src/consensus/hosted-replica.ts",
-    find: "    this.#membership.lost(refusal);\n    this.#machine.onLost(this.#undecided(), refusal);",
-    replace: "    this.#membership.lost(refusal);",
+    file: "src/consensus/role-keeper.ts",
+    find: "    membership.lost(refusal);\n    machine.onLost(this.#undecided(), refusal);",
+    replace: "    membership.lost(refusal);",
   },
   {
     id: "only what failed is told as lost",
-    file: "src/consensus/hosted-replica.ts",
-    find: "(this.#role);\n    this.#machine.onLost(this.#undecided(), refusal);",
-    replace: "(this.#role);\n    this.#machine.onLost(this.lastIndex, refusal);",
+    file: "src/consensus/role-keeper.ts",
+    find: "(this.#role);\n    machine.onLost(this.#undecided(), refusal);",
+    replace: "(this.#role);\n    machine.onLost(log.lastIndex, refusal);",
     test: "test/consensus/reads-and-votes.test.ts",
   },
   {

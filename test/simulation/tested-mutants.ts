@@ -171,7 +171,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     id: "the only voter steps aside for its learners",
     file: "src/consensus/hosted-replica.ts",
     find: "return this.#log.isSoleVoter ? null",
-    replace: "return this.#alone ? null",
+    replace: "return this.#log.isAlone ? null",
     test: "test/consensus/damage.test.ts",
   },
   {
@@ -344,7 +344,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "a late message hides that a leader is gone",
     file: "src/consensus/hosted-replica.ts",
-    find: "    if (this.#driver.node !== null) this.#followRole(this.#driver.node);\n",
+    find: "    if (this.#driver.node !== null) this.#roles.follow(this.#driver.node);\n",
     replace: "",
     test: "test/consensus/three-hosts.test.ts",
   },
