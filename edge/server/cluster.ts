@@ -11,7 +11,7 @@ import { limits } from "../../src/limits.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import { placementRoutes } from "./cluster-placement.ts";
 import { maintenanceRoutes } from "./maintenance.ts";
-import { recoveryPath, type RouteContext } from "./route-context.ts";
+import type { RouteContext } from "./route-context.ts";
 import { route, type Fields, type Route } from "./route.ts";
 import { listFields } from "./topics.ts";
 
@@ -126,7 +126,8 @@ export const clusterRoutes: readonly Route[] = [
   route({
     id: "getRecovery",
     method: "GET",
-    path: recoveryPath,
+    path: "/v1/cluster/recovery",
+    isServedWhileHeld: true,
     summary:
       "What would be left if the majority that is lost never came back; or that of some partitions",
     action: "describe",
@@ -140,7 +141,8 @@ export const clusterRoutes: readonly Route[] = [
   route({
     id: "recoverCluster",
     method: "POST",
-    path: recoveryPath,
+    path: "/v1/cluster/recovery",
+    isServedWhileHeld: true,
     summary: "Go on with the best copies left: answered writes that only lost nodes have are lost",
     action: "alter",
     resource: "cluster",

@@ -32,7 +32,7 @@ import { appRoutes } from "./apps.ts";
 import { authenticate } from "./authenticate.ts";
 import { blockRoute } from "./blocks.ts";
 import { isEndedRead, runRoute } from "./leaving.ts";
-import { openRoute, recoveryPath, type RouteContext } from "./route-context.ts";
+import { openRoute, type RouteContext } from "./route-context.ts";
 import { joiningRoutes } from "./joining.ts";
 import { Deadlines } from "./deadlines.ts";
 import { Encoders } from "./content-encoding.ts";
@@ -254,7 +254,7 @@ function passGate(services: Services, routeOf: RouteFinder, context: RequestCont
   const route = isHealthCheck(context)
     ? routeOf("GET", "/readyz")
     : routeOf(request.method, context.path);
-  const held = route?.path === recoveryPath ? null : services.security.held;
+  const held = route?.isServedWhileHeld === true ? null : services.security.held;
   const away = services.broker.cluster.isRemoved() ? removed : held;
   if (away !== null && !isAboutNode(context, route))
     return finish(services, context, atGate, { refused: away });

@@ -168,7 +168,7 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
   /** Why a call that was let in must not go on: its credential has ended, its route's right, or one that a change has used. null: it may. */
   lapsed(): Refusal | null {
     const { security } = this.services;
-    if (security.held !== null && this.route.path === recoveryPath)
+    if (security.held !== null && this.route.isServedWhileHeld === true)
       return security.mode === "off" ? null : security.unavailable(this.caller);
     if (security.mode === "off") return security.held;
     const { action, resource: type, of } = this.route;
@@ -391,9 +391,6 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     return isNone ? (this.recheck() ?? none) : await this.jsonBody(shape, bytes);
   }
 }
-
-/** Served by a node that its disk has kept behind too: without a majority, nothing else lets it catch up. */
-export const recoveryPath = "/v1/cluster/recovery";
 
 /** The call of a route, or the refusal of what was asked. */
 export function openRoute(

@@ -73,6 +73,8 @@ export interface RouteDeclaration<Q extends Fields, H extends Fields> {
   readonly auditsItself?: true;
   /** Late, it could undo a later change, though its action is only to read or write (leaving.ts). */
   readonly mayUndo?: boolean;
+  /** A node that its disk has kept behind serves it too: without a majority, nothing else lets that node catch up. */
+  readonly isServedWhileHeld?: true;
   /** It goes on when its caller has left: it takes many steps, and is worse left halfway than ended late. */
   readonly isProcedure?: true;
   /** The rate whose debt it waits for, beside request_percentage. Left out: the byte rate of a write or of a topic's read;
