@@ -7,11 +7,11 @@ import { ClusterState } from "./cluster-state.ts";
 import { decodeCommand } from "./commands.ts";
 import type { Controller } from "./controller.ts";
 
-/** A state of its own. Null: it is not known. Cost: copies the state, and reads what is not applied. */
+/** A state of its own. Null: it is not known. A Fault: the disk has failed a read, and may give it later. Cost: copies the state, and reads what is not applied. */
 export async function latestState(
   controller: Controller,
   journal: Journal,
-): Promise<ClusterState | null> {
+): Promise<ClusterState | Fault | null> {
   if (controller.isBeingReplaced) return null;
   const { replica, levels } = controller;
   const state = ClusterState.of(controller.state.data());
@@ -29,7 +29,7 @@ export async function latestState(
       for (const { meta, time } of commands) state.apply(decodeCommand(meta, levels), time);
     }
   } catch (error) {
-    if (error instanceof Fault) return null;
+    if (error instanceof Fault) return error.code === "storage_failed" ? error : null;
     throw error;
   }
   return state;

@@ -348,10 +348,11 @@ export class Recovery {
     if (isForOrder) quarantine?.keepSilent();
     const own = { recovery: this.#latest, copies: this.#copiesHere(), isBusy: this.#isBusy };
     if (controller.reachesLeader) return { ...own, isLed: true };
-    const latest = await latestState(controller, journal);
+    const read = await latestState(controller, journal);
+    const latest = read instanceof Fault ? null : read;
     const named = logIdsOf(latest ?? controller.state);
     const elsewhere = named.filter((logId) => !own.copies.has(logId));
-    const diskTrouble = troubleOf(journal.health());
+    const diskTrouble = troubleOf(journal.health(), read instanceof Fault ? read : null);
     return { ...own, elsewhere, diskTrouble, lastNodeId: latest && lastNodeIdOf(latest) };
   }
 
@@ -449,13 +450,15 @@ function slowSurvivor(nodeId: number): Refusal {
   return refuse("policy_violation", detail, { members: { nodeId } });
 }
 
-function troubleOf({ state, isStopped, detail, oldestFlushMs }: JournalHealth): string | undefined {
+function troubleOf(health: JournalHealth, failedRead: Fault | null): string | undefined {
+  const { state, isStopped, detail, oldestFlushMs } = health;
   if (state === "failed") return `has failed (${detail})`;
   if (isStopped === true) return `is full to the last byte (${detail})`;
+  if (failedRead !== null) return `fails a read (${failedRead.message})`;
   return oldestFlushMs > askMs ? "hangs" : undefined;
 }
 
-/** Its halt would fail, and leave the others halted. */
+/** Its halt would fail, and leave the others halted; or its metadata could not be searched for late survivors. */
 function unfitSurvivor(nodeId: number, trouble: string): Refusal {
   const detail = `Cannot recover: the disk of node ${nodeId} ${trouble}. Nothing was changed. Make room there, or mend the disk and restart the node; or stop it, so that it counts as lost`;
   return refuse("policy_violation", detail, { members: { nodeId } });

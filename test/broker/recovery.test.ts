@@ -1,9 +1,10 @@
 // A majority is lost for good: what is left goes on, with the best copy of each partition, and no offset means two
 // records.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
+import { Fault } from "../../src/errors.ts";
 import { keepLeaders } from "../cluster/kept-leaders.ts";
 import { batchOf } from "./batches.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
@@ -335,4 +336,21 @@ test.each([
 
   cluster.node(3).crash();
   must(await cluster.until(cluster.broker(2).cluster.recover(clusterId)));
+});
+
+test("a survivor that fails to read the end of its metadata is named, until it reads again", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const leader = cluster.living.find(({ broker }) => broker.controller.leads)!;
+  const { broker } = leader;
+  for (const other of cluster.living) if (other !== leader) other.crash();
+  // It stays in the log, and is never applied.
+  await cluster.until(broker.topics.create({ name: "t", replicas: [[leader.nodeId]] }));
+  await cluster.eventually("a leader to be missed", () => !broker.controller.reachesLeader);
+  const recover = () => cluster.until(broker.cluster.recover(broker.status().clusterId));
+
+  const read = spyOn(broker.internals.journal, "read");
+  read.mockRejectedValue(new Fault("storage_failed", "EIO"));
+  expect(await recover()).toMatchObject({ detail: expect.stringContaining("fails a read (EIO)") });
+  read.mockRestore();
+  must(await recover());
 });
