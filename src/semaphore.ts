@@ -17,7 +17,7 @@ export class Semaphore {
       return new Promise((resolve) => void this.#waiting.push(() => resolve(this.run(task))));
     this.#free -= 1;
     const outcome = task();
-    outcome.then(this.#ended, this.#ended);
+    outcome.then(this.give, this.give);
     return outcome;
   }
 
@@ -35,7 +35,16 @@ export class Semaphore {
     });
   }
 
-  readonly #ended = (): void => {
+  /** A place for a task that is no function. One that is free is taken before this returns. */
+  take(): Promise<void> {
+    if (this.#free === 0)
+      return new Promise((resolve) => void this.#waiting.push(() => resolve(this.take())));
+    this.#free -= 1;
+    return Promise.resolve();
+  }
+
+  /** Once for each take(). */
+  readonly give = (): void => {
     this.#free += 1;
     this.#waiting.shift()?.();
   };

@@ -6,8 +6,8 @@
 // lease sends no more. A failing target keeps its lane, and so gets no new records; one that answers 207 works, and gives it up.
 
 import type { Settlement } from "../broker/shares.ts";
+import type { Semaphore } from "../semaphore.ts";
 import { pause, type Timer, type World } from "../world.ts";
-import type { Slots } from "./slots.ts";
 import type { Settings } from "./subscription.ts";
 import type { Attempt, Outcome } from "./target.ts";
 import { backOffMs, verdictOf, type Tried, type Verdict } from "./verdict.ts";
@@ -22,7 +22,7 @@ export interface Pending extends Tried {
 export interface DeliveryParts {
   readonly world: World;
   readonly settings: Settings;
-  readonly lanes: Slots;
+  readonly lanes: Semaphore;
   /** How long leases are to last, ms. */
   leaseMs(): number;
   /** How long the target has asked to be left alone, from now. */

@@ -16,12 +16,12 @@ import {
 import { granted } from "../errors.ts";
 import { callerFor } from "../security/owners.ts";
 import type { Security } from "../security/security.ts";
+import { Semaphore } from "../semaphore.ts";
 import { nextTurn, pause } from "../world.ts";
 import { Delivery, type DeliveryParts, type Pending } from "./delivery.ts";
 import type { History } from "./history.ts";
 import { heldCharsMax, type Load } from "./load.ts";
 import { rightsFault } from "./owner.ts";
-import { Slots } from "./slots.ts";
 import type { Form, Subscription } from "./subscription.ts";
 import { Target, type Outcome, type TargetParts } from "./target.ts";
 import { placeKey } from "./verdict.ts";
@@ -68,7 +68,7 @@ export class Driver {
   readonly #history: History;
   readonly #owner: Caller;
   readonly #stop = new AbortController();
-  readonly #lanes: Slots;
+  readonly #lanes: Semaphore;
   /** Each with its end. */
   readonly #deliveries = new Map<Delivery, Promise<void>>();
   readonly #byPlace = new Map<string, Delivery>();
@@ -90,7 +90,7 @@ export class Driver {
     this.#parts = parts;
     this.#history = history;
     this.#owner = callerFor(parts.security, subscription.owner);
-    this.#lanes = new Slots(subscription.settings.concurrency);
+    this.#lanes = new Semaphore(subscription.settings.concurrency);
     this.done = this.#run(after);
   }
 
@@ -163,7 +163,7 @@ export class Driver {
     const heldMax = this.subscription.settings.concurrency + restingMax;
     while (this.#deliveries.size >= (load.isCrowded ? 1 : heldMax))
       await new Promise<void>((resolve) => (this.#onEnded = resolve));
-    await this.#lanes.during(() => undefined);
+    await this.#lanes.run(() => Promise.resolve());
     const debtMs = security.quotas.charge(this.#owner, "consumer_byte_rate", 0);
     if (debtMs > 0) await pause(world, debtMs, this.#stop.signal);
   }
@@ -239,7 +239,7 @@ export class Driver {
   async #keepWanted(delivery: Delivery, leased: Leased, show: Show) {
     if (bytesOfLeased(leased.records) >= largeBytesMin) {
       const { world, load } = this.#parts;
-      await load.turns.during(() => nextTurn(world));
+      await load.turns.run(() => nextTurn(world));
       if (!load.hasRoomForLarge(this.subscription)) {
         await this.#settle(leased.records.map(({ lease }) => ({ lease, type: "return" })));
         throw new NoRoom("The node holds too many records for targets that do not take them");

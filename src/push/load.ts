@@ -3,7 +3,7 @@
 // Promise: no party takes all of either. A party is a principal, and with auth off a target's origin.
 
 import type { Security } from "../security/security.ts";
-import { Slots } from "./slots.ts";
+import { Semaphore } from "../semaphore.ts";
 import type { Subscription } from "./subscription.ts";
 
 /** Each has a socket. */
@@ -12,7 +12,7 @@ const requestsMax = { ofNode: 512, ofParty: 384 } as const;
 export const heldCharsMax = { ofNode: 128 * 1_048_576, ofParty: 16 * 1_048_576 } as const;
 
 interface Party {
-  readonly requests: Slots;
+  readonly requests: Semaphore;
   heldChars: number;
   /** Requests and deliveries; it is forgotten without any. */
   uses: number;
@@ -21,9 +21,9 @@ interface Party {
 export class Load {
   drivers = 0;
   /** For showing large records: one write may wake every subscription. */
-  readonly turns = new Slots(1);
+  readonly turns = new Semaphore(1);
   readonly #security: Security;
-  readonly #requests = new Slots(requestsMax.ofNode);
+  readonly #requests = new Semaphore(requestsMax.ofNode);
   readonly #parties = new Map<string, Party>();
   #heldChars = 0;
 
@@ -58,13 +58,13 @@ export class Load {
   /** When it is its turn. */
   request<T>(subscription: Subscription, send: () => Promise<T>): Promise<T> {
     const { party, leave } = this.#enter(subscription);
-    return party.requests.during(() => this.#requests.during(send)).finally(leave);
+    return party.requests.run(() => this.#requests.run(send)).finally(leave);
   }
 
   #enter(subscription: Subscription) {
     const name = this.#nameOf(subscription);
     const party = this.#parties.get(name) ?? {
-      requests: new Slots(requestsMax.ofParty),
+      requests: new Semaphore(requestsMax.ofParty),
       heldChars: 0,
       uses: 0,
     };

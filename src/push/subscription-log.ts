@@ -8,8 +8,8 @@ import { subscriptionsTopic } from "../cluster/topic-names.ts";
 import { Fault, faultOf, granted } from "../errors.ts";
 import { forNobody, givenUp, rememberCaller } from "../leaving.ts";
 import { checkShare } from "../fair-share.ts";
+import { Semaphore } from "../semaphore.ts";
 import { pause, sleep, type World } from "../world.ts";
-import { Slots } from "./slots.ts";
 import { SubscriptionTable, type Subscription } from "./subscription.ts";
 
 /** Every node has all of them in memory. */
@@ -35,7 +35,7 @@ export class SubscriptionLog {
   readonly #log: FoldedLog<SubscriptionTable>;
   readonly #read: (table: SubscriptionTable) => void;
   /** Writers of one node would only undo each other's tries. */
-  readonly #writer = new Slots(1);
+  readonly #writer = new Semaphore(1);
   readonly #waiting: Change[] = [];
 
   /** `read` is called whenever this node has looked at the log. */
@@ -60,7 +60,7 @@ export class SubscriptionLog {
     };
     return new Promise((resolve, reject) => {
       this.#waiting.push({ name, decide: ifWanted, resolve: resolve as Change["resolve"], reject });
-      void this.#writer.during(() => forNobody(() => this.#writeWaiting()));
+      void this.#writer.run(() => forNobody(() => this.#writeWaiting()));
     });
   }
 

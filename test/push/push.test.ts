@@ -2,13 +2,13 @@ import { heapStats } from "bun:jsc";
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import { Webhook } from "standardwebhooks";
 import { Delivery } from "../../src/push/delivery.ts";
-import { Slots } from "../../src/push/slots.ts";
 import type { Settings } from "../../src/push/subscription.ts";
 import type { Outcome } from "../../src/push/target.ts";
 import { connect } from "../../edge/client/client.ts";
 import { leaseOnce } from "../../edge/client/queues.ts";
 import { startBroker, startCluster } from "../../src/testing/index.ts";
 import { runLine } from "../cli/memory-terminal.ts";
+import { Semaphore } from "../../src/semaphore.ts";
 import { until } from "../world/real-time.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { allowLoopback, ask, startReceiver, status, type Answering } from "./receiver.ts";
@@ -123,7 +123,7 @@ test("a request that the node's own stop cuts off is not the last attempt", asyn
   const delivery: Delivery = new Delivery({
     world: new VirtualWorld(1),
     settings: { ordered: "none", retry: { attempts: 1, ...quick } } as Settings,
-    lanes: new Slots(1),
+    lanes: new Semaphore(1),
     leaseMs: () => 6_000,
     quietMs: () => 0,
     isCurrent: () => Promise.resolve(true),
