@@ -19,7 +19,7 @@ import { BlockList, isIP } from "node:net";
 import type { Duplex } from "node:stream";
 import { sendOnce } from "./deno-resends.ts";
 import { unbracketed } from "./hosts.ts";
-import { sleep, type World } from "./world.ts";
+import { within, type World } from "./world.ts";
 
 export interface OutboundOptions {
   readonly world: World;
@@ -146,7 +146,7 @@ export class Outbound {
       () => null,
       (thrown: unknown) => (thrown instanceof OutboundError ? thrown.message : null),
     );
-    return (await Promise.race([checked, sleep(world, timeoutMs)])) ?? null;
+    return (await within(world, timeoutMs, checked)) ?? null;
   }
 
   /** Closes the connections that wait for another request. */
