@@ -1,34 +1,20 @@
-// The Worker behind read-model.ts: one message in, one answer out, in order.
+// The Worker behind read-model.ts, which waits for each answer: calls never overlap.
 
-import type { ReadModelAnswer, ReadModelMessage } from "./read-model.ts";
+import { serveVerbs } from "../journal/worker-port.ts";
 import { ReadModelStore } from "./read-model-store.ts";
+import type { ModelUpdate } from "./read-model.ts";
 
-interface WorkerScope {
-  postMessage(answer: ReadModelAnswer, transfer: ArrayBuffer[]): void;
-  addEventListener(
-    type: "message",
-    listener: (event: MessageEvent<ReadModelMessage>) => void,
-  ): void;
-}
-
-const scope = globalThis as unknown as WorkerScope;
 let store: ReadModelStore | null = null;
 
-async function handle(message: ReadModelMessage): Promise<void> {
-  switch (message.kind) {
-    case "write":
-      store ??= ReadModelStore.open(message.path);
-      return store.write(message);
-    case "close":
-      store?.close();
-      store = null;
-  }
-}
+const verbs = (path: string) => ({
+  write: (update: ModelUpdate) => (store ??= ReadModelStore.open(path)).write(update),
 
-// The sender waits for each answer, so that messages never overlap.
-scope.addEventListener("message", ({ data }) => {
-  handle(data).then(
-    () => scope.postMessage({ ok: true }, []),
-    (thrown: unknown) => scope.postMessage({ ok: false, detail: String(thrown) }, []),
-  );
+  close(): void {
+    store?.close();
+    store = null;
+  },
 });
+
+export type ReadModelVerbs = ReturnType<typeof verbs>;
+
+serveVerbs(verbs);

@@ -9,7 +9,9 @@ import type { Change, ClusterState, NodeState, TopicState } from "./cluster-stat
 import { idsOf } from "./layout.ts";
 import type { Timer, World } from "../world.ts";
 import { lacksDescriptors, shortagePauseMs } from "../late-load.ts";
-import { workerUrl } from "../program-files.ts";
+import { WorkerPort } from "../journal/worker-port.ts";
+import { messageOf } from "../errors.ts";
+import type { ReadModelVerbs } from "./read-model-worker.ts";
 
 export interface ModelUpdate {
   /** All of them, the removed ones too. */
@@ -19,12 +21,6 @@ export interface ModelUpdate {
   /** What takes their place, without the moves. */
   readonly topics: readonly TopicState[];
 }
-
-export type ReadModelMessage =
-  ({ readonly kind: "write"; readonly path: string } & ModelUpdate) | { readonly kind: "close" };
-
-export type ReadModelAnswer =
-  { readonly ok: true } | { readonly ok: false; readonly detail: string };
 
 /** A Worker that rests this long is ended: its memory is worth more than the next fill. */
 const restMsMax = 5_000;
@@ -42,18 +38,18 @@ export interface ReadModelOptions {
 export class ReadModel {
   readonly #options: ReadModelOptions;
   /** null while there is nothing to do. */
-  #worker: Worker | null = null;
+  #worker: WorkerPort<ReadModelVerbs> | null = null;
   /** The Worker has the file open: it follows by changes. Else the next message is a fill. */
   #open = false;
   /** Something has changed since the last message. */
   #dirty = true;
   /** Of the topics that have changed since then. A move changes a topic several times for each of its partitions. */
   readonly #topicIds = new Set<string>();
-  #busy = false;
+  /** The call under way. Never rejects. */
+  #busy: Promise<void> | null = null;
   #closing = false;
   #failure: string | null = null;
   #rest: Timer | null = null;
-  #idleWaiters: (() => void)[] = [];
 
   /** The file is filled a little later, or with the first change: nothing competes with the start of the node. */
   constructor(options: ReadModelOptions) {
@@ -76,7 +72,7 @@ export class ReadModel {
 
   /** Settles when nothing is being written: the file says what the state says, or never will. */
   async idle(): Promise<void> {
-    while (this.#busy) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve));
+    while (this.#busy !== null) await this.#busy;
   }
 
   /** Ends the Worker when the changes up to now are written. Idempotent. */
@@ -89,12 +85,10 @@ export class ReadModel {
   /** The file is closed before the Worker ends; what comes next begins with a fill. */
   async #end(): Promise<void> {
     this.#rest?.cancel();
-    if (this.#worker === null || this.#busy) return;
-    if (this.#failure === null) {
-      this.#open = false;
-      this.#post({ kind: "close" });
-      await this.idle();
-    }
+    if (this.#worker === null || this.#busy !== null) return;
+    this.#open = false;
+    this.#follow(this.#worker.call("close"));
+    await this.idle();
     // A change that came meanwhile has opened it again.
     if (this.#open) return;
     this.#worker?.terminate();
@@ -102,7 +96,7 @@ export class ReadModel {
   }
 
   #send(): void {
-    if (this.#busy || this.#failure !== null || (this.#closing && !this.#dirty)) return;
+    if (this.#busy !== null || this.#failure !== null || (this.#closing && !this.#dirty)) return;
     this.#rest?.cancel();
     if (!this.#dirty) {
       this.#rest = this.#options.world.setTimer(restMsMax, () => void this.#end());
@@ -112,7 +106,8 @@ export class ReadModel {
       this.#rest = this.#options.world.setTimer(shortagePauseMs, () => this.#send());
       return;
     }
-    this.#post({ kind: "write", path: this.#options.path, ...this.#update() });
+    this.#worker ??= new WorkerPort("read-model-worker", this.#options.path);
+    this.#follow(this.#worker.call("write", this.#update()));
     this.#topicIds.clear();
     this.#dirty = false;
     this.#open = true;
@@ -126,29 +121,15 @@ export class ReadModel {
     return { nodes, topicIds, topics: topics.map((topic) => ({ ...topic, moves: new Map() })) };
   }
 
-  #post(message: ReadModelMessage): void {
-    this.#busy = true;
-    this.#worker ??= this.#start();
-    this.#worker.postMessage(message, []);
+  #follow(call: Promise<unknown>): void {
+    this.#busy = call
+      .catch((thrown: unknown) => this.#fail(messageOf(thrown)))
+      .then(() => this.#answered());
   }
 
-  #start(): Worker {
-    const worker = new Worker(workerUrl("read-model-worker"), { type: "module" });
-    worker.addEventListener("message", (event: MessageEvent<ReadModelAnswer>) => {
-      this.#answered(event.data);
-    });
-    worker.addEventListener("error", (event) => {
-      event.preventDefault();
-      this.#answered({ ok: false, detail: event.message });
-    });
-    return worker;
-  }
-
-  #answered(answer: ReadModelAnswer): void {
-    this.#busy = false;
-    if (!answer.ok) this.#fail(answer.detail);
+  #answered(): void {
+    this.#busy = null;
     this.#send();
-    if (!this.#busy) for (const resolve of this.#idleWaiters.splice(0)) resolve();
   }
 
   /** For good: the next start of the node tries again. */

@@ -1,7 +1,7 @@
 // Calls across threads: one message there, one back, in order; a thrown Fault or Bug arrives as what it was, an error
 // of the file system as a Fault.
 //
-// Promise: calls to one Worker run in the order in which they were made; each settles, also when the Worker dies.
+// Promise: calls to one Worker begin in the order in which they were made; each settles, also when the Worker dies.
 // Left to others: what the verbs are.
 
 import { Bug } from "../assert.ts";
@@ -24,7 +24,7 @@ export interface Port<V> {
 }
 
 type Arguments<M> = M extends (...args: infer A) => unknown ? A : never;
-type Answer<M> = M extends (...args: never) => infer R ? Received<R> : never;
+type Answer<M> = M extends (...args: never) => infer R ? Received<Awaited<R>> : never;
 type Received<R> = R extends Transferred<infer T> ? T : R;
 
 /** To a Worker. A call without a verb does nothing; only calls have a reply. */
@@ -169,13 +169,18 @@ export function serveVerbs(create: (setup: never) => object): void {
     if ("collect" in data) return collectGarbage();
     if ("setup" in data) return void (setup = data.setup);
     const { id, verb, args } = data;
-    try {
-      const answer = verb === null ? null : invoke((verbs ??= create(setup as never)), verb, args);
+    const fail = (error: unknown): void => scope.postMessage({ id, thrown: thrownOf(error) }, []);
+    const send = (answer: unknown): void => {
       const moved = answer instanceof Transferred ? answer : new Transferred(answer, []);
       scope.postMessage({ id, value: moved.value }, moved.buffers);
       moved.onSent?.();
+    };
+    try {
+      const answer = verb === null ? null : invoke((verbs ??= create(setup as never)), verb, args);
+      if (answer instanceof Promise) answer.then(send).catch(fail);
+      else send(answer);
     } catch (error) {
-      scope.postMessage({ id, thrown: thrownOf(error) }, []);
+      fail(error);
     }
   });
 }
