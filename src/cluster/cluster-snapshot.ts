@@ -25,7 +25,7 @@ import {
 import { ClusterState } from "./cluster-state.ts";
 import { assignmentOf, flatAssignment } from "./commands.ts";
 import type { DeletedTopic } from "./deleted-topics.ts";
-import type { NodeState } from "./node-registry.ts";
+import { newcomer, type NodeState } from "./node-registry.ts";
 import { noSecurity, type SecurityData } from "./security-state.ts";
 import type { Reassignment, TopicState } from "./topic-state.ts";
 
@@ -208,7 +208,7 @@ export function decodeState(bytes: Uint8Array, program: Program = thisProgram): 
     clusterId,
     nodes: { nodes: nodes.map(unpackNode), controllerVoters, nextNodeId },
     topics: topics.map(unpackTopic),
-    deleted: deleted.map(unpackDeleted),
+    deleted: deleted.map((row) => ({ quorums: [], ...unpack("deleted", row) })),
     nextProducerId,
     nextIncarnation,
     level: { ...level, held },
@@ -237,9 +237,9 @@ function pack<Kind extends keyof Rows>(kind: Kind, row: Rows[Kind], at: At): Pac
     .map(([name]) => (row as unknown as Readonly<Record<string, unknown>>)[name]);
 }
 
-/** Columns that the row's level did not have are undefined. */
+/** Columns that the row's level did not have are left out. */
 function unpack<Kind extends keyof Rows>(kind: Kind, packed: Packed): Rows[Kind] {
-  const names = Object.keys(columns[kind]);
+  const names = Object.keys(columns[kind]).slice(0, packed.length);
   return Object.fromEntries(names.map((name, i) => [name, packed[i]])) as unknown as Rows[Kind];
 }
 
@@ -248,37 +248,19 @@ export function nodeRow({ peer, ...node }: NodeState, at = everything): Packed {
   return pack("node", { ...node, host: peer?.host ?? null, port: peer?.port ?? 0 }, at);
 }
 
+/** For the columns that a row may lack. */
+const untold = {
+  levels: firstRange,
+  kafka: null,
+  key: null,
+  keySince: 0,
+  machine: null,
+  kernel: null,
+};
+
 function unpackNode(packed: Packed): NodeState {
-  const {
-    host,
-    port,
-    levels = firstRange,
-    kafka = null,
-    quarantined = false,
-    key = null,
-    keySince = 0,
-    machine = null,
-    kernel = null,
-    maintenance = "none",
-    absent = false,
-    holdsCleanup = false,
-    ...node
-  } = unpack("node", packed);
-  const peer = host === null ? null : { host, port };
-  return {
-    ...node,
-    peer,
-    levels,
-    kafka,
-    quarantined,
-    key,
-    keySince,
-    machine,
-    kernel,
-    maintenance,
-    absent,
-    holdsCleanup,
-  };
+  const { host, port, ...node } = unpack("node", packed);
+  return { ...newcomer, ...untold, ...node, peer: host === null ? null : { host, port } };
 }
 
 /** One topic as a snapshot holds it; left out: with all that is known. */
@@ -331,11 +313,6 @@ function listsOf<Move extends Partial<Record<MoveList, unknown>>, To>(
 ): Record<MoveList, To> {
   const lists = moveLists.map((name) => [name, convert(move[name])]);
   return Object.fromEntries(lists) as Record<MoveList, To>;
-}
-
-function unpackDeleted(packed: Packed): DeletedTopic {
-  const { quorums = [], ...topic } = unpack("deleted", packed);
-  return { ...topic, quorums };
 }
 
 function unpackCounts(flat: readonly number[]): TopicState["earlierCounts"] {

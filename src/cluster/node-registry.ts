@@ -67,6 +67,18 @@ export interface NodeData {
   readonly nextNodeId: number;
 }
 
+/** What the cluster holds of a node that it has only just heard of. */
+export const newcomer = {
+  controllerIncarnation: 1,
+  quarantined: false,
+  requestId: null,
+  draining: false,
+  maintenance: "none",
+  absent: false,
+  holdsCleanup: false,
+  removedAt: null,
+} as const;
+
 const nothing: NodeOutcome = { ok: true, node: null, before: null };
 export const votersAllowed: readonly number[] = [1, 3, 5];
 
@@ -99,17 +111,8 @@ export class NodeRegistry {
     // Not the time: a restart would put off the rise of the level (committed-level.ts).
     if (before !== null && command.expected !== undefined && tellsSame(command, before))
       return this.#put({ ...before, registeredAt: before.registeredAt + 1 }, before);
-    const kept = {
-      ...keyOf(command, before, time),
-      controllerIncarnation: before?.controllerIncarnation ?? 1,
-      quarantined: before?.quarantined ?? false,
-      requestId: before?.requestId ?? null,
-      draining: before?.draining ?? false,
-      maintenance: before?.maintenance ?? "none",
-      absent: before?.absent ?? false,
-      holdsCleanup: before?.holdsCleanup ?? false,
-    };
-    const node = { ...told(command), nodeId, registeredAt: time, removedAt: null, ...kept };
+    const known = { ...(before ?? newcomer), ...keyOf(command, before, time) };
+    const node = { ...known, ...told(command), nodeId, registeredAt: time };
     return this.#put(node, before);
   }
 
@@ -121,24 +124,9 @@ export class NodeRegistry {
     if (known !== null) return { ok: true, node: known, before: known };
     const fault = toldFault("join", command) ?? requestFault(requestId) ?? this.#full();
     if (fault !== null) return fault;
-    const nodeId = this.#nextNodeId;
-    return this.#put(
-      {
-        ...told(command),
-        ...keyOf(command, null, time),
-        nodeId,
-        registeredAt: time,
-        controllerIncarnation: incarnation,
-        quarantined: false,
-        requestId,
-        draining: false,
-        maintenance: "none",
-        absent: false,
-        holdsCleanup: false,
-        removedAt: null,
-      },
-      null,
-    );
+    const given = { nodeId: this.#nextNodeId, controllerIncarnation: incarnation, requestId };
+    const node = { ...newcomer, ...keyOf(command, null, time), ...told(command), ...given };
+    return this.#put({ ...node, registeredAt: time }, null);
   }
 
   drain(nodeId: number): NodeOutcome {

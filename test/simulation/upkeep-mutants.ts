@@ -72,8 +72,8 @@ export const upkeepMutants: readonly Mutant[] = [
   {
     id: "upkeep: a restart ends a drain",
     file: "src/cluster/node-registry.ts",
-    find: 'before?.maintenance ?? "none"',
-    replace: '"none"',
+    find: "...(before ?? newcomer),",
+    replace: '...(before ?? newcomer), maintenance: "none",',
     test: pure,
   },
   {
