@@ -26,24 +26,19 @@ export interface SnapshotSourceParts {
 }
 
 export class SnapshotSource {
-  readonly #awaited: AwaitedReads;
-  readonly #journal: Journal;
-  readonly #replica: LocalReplicaId;
-  readonly #log: DurableLog;
+  readonly #parts: SnapshotSourceParts;
   /** Once it was read. */
   #first: FirstEntry | null = null;
   #reading = false;
 
-  constructor({ journal, replica, log, awaited }: SnapshotSourceParts) {
-    this.#awaited = awaited;
-    this.#journal = journal;
-    this.#replica = replica;
-    this.#log = log;
+  constructor(parts: SnapshotSourceParts) {
+    this.#parts = parts;
   }
 
   take(): Snapshot | "unavailable" {
-    const { feed, configurations, starts } = this.#log;
-    const state = this.#journal.state(this.#replica);
+    const { journal, replica, log } = this.#parts;
+    const { feed, configurations, starts } = log;
+    const state = journal.state(replica);
     if (state.isBeingCleaned) return "unavailable";
     // A stand-in's replay may end at its damage (stand-in.ts): the follower applies the rest itself.
     if (!feed.hasState) {
@@ -63,16 +58,17 @@ export class SnapshotSource {
       parts: feed.snapshot(starts.current),
     };
     const { state: confState } = configurations;
-    return { index, term: this.#journal.term(this.#replica, index)!, confState, data };
+    return { index, term: journal.term(replica, index)!, confState, data };
   }
 
   #baseOffset(index: number): Offset | null {
-    const state = this.#journal.state(this.#replica);
+    const { journal, replica, log } = this.#parts;
+    const state = journal.state(replica);
     if (index > state.lastIndex) return state.nextOffset;
     const lost = damageAt(state, index);
     const first = this.#first;
     // What a sole voter sends in its place depends on the learners of the moment, and the snapshot must fit that.
-    const isFilledIn = lost !== undefined && this.#log.isSoleVoter;
+    const isFilledIn = lost !== undefined && log.isSoleVoter;
     if (isFilledIn) this.#first = null;
     if (first?.index === index && first.isFilledIn === isFilledIn) return first.baseOffset;
     // A stand-in may have lost just this entry (stand-in.ts): the follower gets it from another one.
@@ -82,10 +78,11 @@ export class SnapshotSource {
   }
 
   async #read({ index, isFilledIn }: Omit<FirstEntry, "baseOffset">): Promise<void> {
+    const { journal, replica, log, awaited } = this.#parts;
     this.#reading = true;
-    const wanted = { replica: this.#replica, lo: index, end: index + 1, maxBytes: 1 };
-    const read = readForFollower(this.#journal, wanted, (range) => this.#log.fillIn(range));
-    const page = await this.#awaited.of(index, read);
+    const wanted = { replica, lo: index, end: index + 1, maxBytes: 1 };
+    const read = readForFollower(journal, wanted, (range) => log.fillIn(range));
+    const page = await awaited.of(index, read);
     this.#reading = false;
     const entry = page?.entries[0];
     if (entry !== undefined) this.#first = { index, isFilledIn, baseOffset: entry.baseOffset };

@@ -274,7 +274,7 @@ export const lostWriteMutants: readonly Mutant[] = [
   {
     id: "a snapshot does not fit what is sent for a lost first entry",
     file: "src/consensus/snapshot-source.ts",
-    find: "lost !== undefined && this.#log.isSoleVoter",
+    find: "lost !== undefined && log.isSoleVoter",
     replace: "false",
     test: "test/broker/damaged-start.test.ts",
   },

@@ -365,7 +365,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "no state is sent of a log that begins with damage",
     file: "src/consensus/snapshot-source.ts",
-    find: "(range) => this.#log.fillIn(range)",
+    find: "(range) => log.fillIn(range)",
     replace: "undefined",
     test: "test/consensus/damage.test.ts",
   },
