@@ -3,6 +3,7 @@
 //
 // Left to others: what the broker calls (partition.ts), what entries mean (partition-state.ts).
 
+import { Conditions } from "../consensus/conditions.ts";
 import type { Provenance, Replica, Role, StateMachine, StateSink } from "../consensus/replica.ts";
 import { partsOf, whole } from "../consensus/state-parts.ts";
 import type { Refusal } from "../errors.ts";
@@ -19,7 +20,8 @@ export class PartitionMachine implements StateMachine {
   readonly outcomesAt = (offset: number) => this.state.outcomesAt(offset);
   readonly records: RecordMachine | null;
   readonly provenance: Provenance | undefined;
-  readonly #wakes = new Set<() => void>();
+  /** Checked after each advance. */
+  readonly advances = new Conditions();
   #partition: Partition | null = null;
   #appender: Appender | null = null;
   #seenHighWatermark = 0;
@@ -41,11 +43,6 @@ export class PartitionMachine implements StateMachine {
     this.#seenHighWatermark = replica.highWatermark;
     this.#seenLogStart = replica.logStart.offset;
     if (replica.ready) this.#begin();
-  }
-
-  onAdvance(wake: () => void): () => void {
-    this.#wakes.add(wake);
-    return () => void this.#wakes.delete(wake);
   }
 
   restore(): StateSink {
@@ -75,12 +72,12 @@ export class PartitionMachine implements StateMachine {
   /** The appender asks the replica, and a lost term is told by onLost(); who waits for advances may have to ask
    *  elsewhere. */
   onRole(role: Role): void {
-    if (!role.leader) this.#wake();
+    if (!role.leader) this.advances.check();
   }
 
   onReady(_term: Term): void {
     this.#begin();
-    if (this.#partition !== null && !isAlone(this.#partition.replica)) this.#wake();
+    if (this.#partition !== null && !isAlone(this.#partition.replica)) this.advances.check();
   }
 
   onTurn(): void {
@@ -94,7 +91,7 @@ export class PartitionMachine implements StateMachine {
   onLost(index: LogIndex, refusal: Refusal): void {
     this.#appender?.lost(index, refusal);
     this.records?.lost(refusal);
-    if (refusal.code === "unknown_topic_or_partition") this.#wake();
+    if (refusal.code === "unknown_topic_or_partition") this.advances.check();
   }
 
   #begin(): void {
@@ -113,11 +110,7 @@ export class PartitionMachine implements StateMachine {
     this.#seenHighWatermark = highWatermark;
     this.#seenLogStart = logStart.offset;
     this.#seenStable = stable;
-    if (moved) this.#wake();
-  }
-
-  #wake(): void {
-    for (const wake of this.#wakes) wake();
+    if (moved) this.advances.check();
   }
 }
 

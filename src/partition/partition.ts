@@ -334,7 +334,7 @@ export class Partition {
 
   /** Calls wake after each advance of the high watermark or of the log start, until the answer is called. */
   onAdvance(wake: () => void): () => void {
-    return this.#machine.onAdvance(wake);
+    return this.#machine.advances.watch(wake);
   }
 
   /** null: there is none. */
