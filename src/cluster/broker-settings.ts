@@ -6,7 +6,7 @@
 
 import { granted, refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
-import { numberOf, parseValue, type ParsedValue, type ValueRule } from "./config-values.ts";
+import { parseValue, type ParsedValue, type ValueRule } from "./config-values.ts";
 import { nearestName } from "./nearest-name.ts";
 import { topicConfigs, type Synonym, type TopicConfig } from "./topic-configs.ts";
 import { checkValue, type ConfigValues } from "./topic-settings.ts";
@@ -333,37 +333,38 @@ function parseSynonym({ config, synonym }: SynonymOf, text: string): ParsedValue
   if (synonym.scale === 1) return checkValue(config, text);
   const whole = parseValue(text, { type: "int" });
   if (!whole.ok) return whole;
-  const n = numberOf(whole.value);
+  const n = Number(whole.value);
   return checkValue(config, String(n < 0 ? n : n * synonym.scale));
 }
 
 function typed(values: ConfigValues): BrokerSettings {
   const value = (name: string): string => values[name] ?? ownByName.get(name)!.default;
-  const factor = numberOf(value("default.replication.factor"));
+  const number = (name: string): number => Number(value(name));
+  const factor = number("default.replication.factor");
   return {
     autoCreateTopics: value("auto.create.topics.enable") === "true",
     deleteTopics: value("delete.topic.enable") === "true",
-    numPartitions: numberOf(value("num.partitions")),
+    numPartitions: number("num.partitions"),
     replicationFactor: factor < 1 ? null : factor,
-    cleanerBackoffMs: numberOf(value("log.cleaner.backoff.ms")),
-    cleanerKeyBytesMax: numberOf(value("log.cleaner.dedupe.buffer.size")),
-    retentionCheckMs: numberOf(value("log.retention.check.interval.ms")),
-    tierIntervalMs: numberOf(value("remote.log.manager.task.interval.ms")),
-    replicaLagMsMax: numberOf(value("replica.lag.time.max.ms")),
+    cleanerBackoffMs: number("log.cleaner.backoff.ms"),
+    cleanerKeyBytesMax: number("log.cleaner.dedupe.buffer.size"),
+    retentionCheckMs: number("log.retention.check.interval.ms"),
+    tierIntervalMs: number("remote.log.manager.task.interval.ms"),
+    replicaLagMsMax: number("replica.lag.time.max.ms"),
     absentMs: {
-      node: numberOf(value("cluster.node.absent.ms")),
-      region: numberOf(value("cluster.region.absent.ms")),
+      node: number("cluster.node.absent.ms"),
+      region: number("cluster.region.absent.ms"),
     },
-    moveBytesPerSecond: numberOf(value("cluster.move.bytes.per.second")),
+    moveBytesPerSecond: number("cluster.move.bytes.per.second"),
     secondVoter: value("replica.second.voter.enable") === "true",
-    registryBytesMax: numberOf(value("schema.registry.max.bytes")),
-    stateBytesMax: numberOf(value("coordinator.state.max.bytes")),
-    producerIdsMax: numberOf(value("producer.ids.max")),
-    sessionMsMax: numberOf(value("connections.max.reauth.ms")) || Infinity,
-    groups: groupNumbers((name) => numberOf(value(name))),
+    registryBytesMax: number("schema.registry.max.bytes"),
+    stateBytesMax: number("coordinator.state.max.bytes"),
+    producerIdsMax: number("producer.ids.max"),
+    sessionMsMax: number("connections.max.reauth.ms") || Infinity,
+    groups: groupNumbers(number),
     transactions: {
-      timeoutMsMax: numberOf(value("transaction.max.timeout.ms")),
-      idExpirationMs: numberOf(value("transactional.id.expiration.ms")),
+      timeoutMsMax: number("transaction.max.timeout.ms"),
+      idExpirationMs: number("transactional.id.expiration.ms"),
     },
     topicDefaults: topicDefaults(values),
   };

@@ -43,11 +43,6 @@ export function parseValue(text: string, rule: ValueRule): ParsedValue {
   return parsers[rule.type](text, rule);
 }
 
-/** A canonical int, long or double as a number. Longs beyond 2^53 lose their last digits: fine for times and sizes. */
-export function numberOf(value: string): number {
-  return Number(value);
-}
-
 /** The items of a list, without blanks around them, each once. */
 export function itemsOf(list: string): readonly string[] {
   return list.trim() === "" ? [] : [...new Set(list.split(",").map((item) => item.trim()))];

@@ -2,7 +2,6 @@
 //
 // Promise: pure. Left to others: the rows (topic-configs.ts), what the values do (broker/tier-rounds.ts).
 
-import { numberOf } from "./config-values.ts";
 import type { TopicSettings } from "./topic-settings.ts";
 
 export interface TierSettings {
@@ -19,7 +18,7 @@ const off: TierSettings = { mode: "off", localMs: null, localBytes: null };
 export function tierSettingsOf(value: (name: string) => string): TierSettings {
   if (value("remote.storage.enable") !== "true")
     return value("remote.log.delete.on.disable") === "true" ? { ...off, mode: "deleted" } : off;
-  const bound = (name: string) => (numberOf(value(name)) < 0 ? null : numberOf(value(name)));
+  const bound = (name: string) => (Number(value(name)) < 0 ? null : Number(value(name)));
   return {
     mode: value("remote.log.copy.disable") === "true" ? "frozen" : "on",
     localMs: bound("local.retention.ms"),

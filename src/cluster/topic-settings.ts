@@ -6,7 +6,7 @@
 import { assert, unreachable } from "../assert.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { Codec } from "../records/batch-layout.ts";
-import { numberOf, parseValue } from "./config-values.ts";
+import { parseValue } from "./config-values.ts";
 import { nearestName } from "./nearest-name.ts";
 import { tierSettingsOf, type TierSettings } from "./tier-settings.ts";
 import { topicConfigByName, topicConfigs, type TopicConfig } from "./topic-configs.ts";
@@ -110,7 +110,7 @@ export function checkCompactionLags(
   configs: ConfigValues,
 ): Refusal | null {
   const lags = ["min.compaction.lag.ms", "max.compaction.lag.ms"];
-  const [min, max] = lags.map((name) => numberOf(effective(name, configs, {})));
+  const [min, max] = lags.map((name) => Number(effective(name, configs, {})));
   if (min <= max || !lags.some((name) => names.includes(name))) return null;
   return invalid(target, `${lags[0]} must be at most ${lags[1]} (${max}), got ${min}`);
 }
@@ -118,7 +118,7 @@ export function checkCompactionLags(
 /** The typed settings of a topic with these overrides under these broker defaults. */
 export function settingsOf(overrides: ConfigValues, brokerDefaults: ConfigValues): TopicSettings {
   const value = (name: string): string => effective(name, overrides, brokerDefaults);
-  const number = (name: string): number => numberOf(value(name));
+  const number = (name: string): number => Number(value(name));
   const bounded = (name: string): number | null => (number(name) < 0 ? null : number(name));
   const policies = value("cleanup.policy").split(",");
   const compaction = {
