@@ -8,7 +8,7 @@
 // nothing goes back and forth. A partition with a voter that has not reported stays. Left to others: when (rebalancer.ts).
 
 import type { ClusterState, NodeState, TopicState } from "./cluster-state.ts";
-import { logIdOf, placeOf } from "./initial-members.ts";
+import { logIdOf, movesIn, placeOf } from "./initial-members.ts";
 import { idsOf, Layout } from "./layout.ts";
 import type { LoadReport } from "./load-reports.ts";
 import { machineOf, regionOf } from "./regions.ts";
@@ -65,16 +65,10 @@ export function movesUnderWay(
   state: ClusterState,
 ): readonly { readonly logId: string; readonly nodeIds: readonly number[] }[] {
   if (state.unsettled === 0) return [];
-  return [...state.names].flatMap((name) => {
-    const topic = state.topic(name)!;
-    return [...topic.moves].flatMap(([partition, { settled, initial, removing }]) => {
-      if (settled) return [];
-      const added = replicasOf(topic, partition).filter((one) => !includes(initial, one));
-      return {
-        logId: logIdOf({ topicId: topic.topicId, partition }),
-        nodeIds: idsOf([...added, ...removing]),
-      };
-    });
+  return [...movesIn(state)].flatMap(({ topic, move, ...place }) => {
+    if (move.settled) return [];
+    const added = replicasOf(topic, place.partition).filter((one) => !includes(move.initial, one));
+    return { logId: logIdOf(place), nodeIds: idsOf([...added, ...move.removing]) };
   });
 }
 

@@ -5,7 +5,7 @@
 
 import type { World } from "../world.ts";
 import type { ClusterState } from "./cluster-state.ts";
-import { logIdOf, type LogPlace } from "./initial-members.ts";
+import { logIdOf, movesIn, type LogPlace } from "./initial-members.ts";
 import { hasMajority, idsOf } from "./layout.ts";
 import type { TopicReassignments } from "./placement.ts";
 import { replicasOf } from "./topic-state.ts";
@@ -73,12 +73,10 @@ export class CopiesUnderWay {
 function movesAmongHeard(state: ClusterState, silent: ReadonlySet<number>): readonly string[] {
   if (state.unsettled === 0) return [];
   const isHeard = (nodeId: number): boolean => state.nodes.has(nodeId) && !silent.has(nodeId);
-  return state.names.flatMap((name) => {
-    const { topicId, assignments, moves } = state.topic(name)!;
-    return [...moves]
-      .filter(
-        ([partition, { settled }]) => !settled && idsOf(assignments[partition]).every(isHeard),
-      )
-      .map(([partition]) => logIdOf({ topicId, partition }));
-  });
+  return [...movesIn(state)]
+    .filter(
+      ({ topic, partition, move }) =>
+        !move.settled && idsOf(topic.assignments[partition]).every(isHeard),
+    )
+    .map(logIdOf);
 }

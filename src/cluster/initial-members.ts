@@ -30,6 +30,15 @@ export function placesIn(state: ClusterState): readonly LogPlace[] {
   });
 }
 
+/** Those whose assignment was ever changed, by topic name. */
+export function* movesIn(state: ClusterState) {
+  for (const name of state.names) {
+    const topic = state.topic(name)!;
+    for (const [partition, move] of topic.moves)
+      yield { topic, topicId: topic.topicId, partition, move };
+  }
+}
+
 /** null: not the log of a partition. */
 export function placeOf(logId: string): LogPlace | null {
   const slash = logId.lastIndexOf("/");

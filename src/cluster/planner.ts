@@ -21,6 +21,7 @@ import { CopiesUnderWay, movesMax } from "./copies-under-way.ts";
 import { reassignments, type NodesView, type PlacementView } from "./placement.ts";
 import type { ReadSurvey } from "./read-survey.ts";
 import type { Rebalancer } from "./rebalancer.ts";
+import { movesIn } from "./initial-members.ts";
 import { votersPlan } from "./voters.ts";
 
 /** A voter that is silent so long gives its vote to a node that is up, where there is one to spare in a fitting region. */
@@ -161,7 +162,7 @@ export class Planner {
       if (state.deletionsAwaiting(nodeId).size > 0) continue;
       if (state.controllerVoters.includes(nodeId)) continue;
       if (members.voters.some((voter) => voter.nodeId === nodeId)) continue;
-      if (!isLeaving(state, nodeId)) return nodeId;
+      if (!movesIn(state).some(({ move }) => idsOf(move.removing).includes(nodeId))) return nodeId;
     }
     return null;
   }
@@ -208,11 +209,4 @@ function concernsPlans(change: Change): boolean {
       change.topic.moves !== change.before.moves || change.topic.configs !== change.before.configs
     );
   return change.kind === "nodeChanged" || change.kind === "controllerVoters";
-}
-
-function isLeaving(state: ClusterState, nodeId: number): boolean {
-  for (const name of state.names)
-    for (const { removing } of state.topic(name)!.moves.values())
-      if (removing.some((replica) => replica.nodeId === nodeId)) return true;
-  return false;
 }

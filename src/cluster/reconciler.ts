@@ -19,7 +19,7 @@ import { flushMsMax } from "../consensus/liveness/node-health.ts";
 import type { Replica, ReplicaHost } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
 import { sleep, type World, type Timer } from "../world.ts";
-import { isGone, logIdOf, partitionOf, placeOf } from "./initial-members.ts";
+import { isGone, logIdOf, movesIn, partitionOf, placeOf } from "./initial-members.ts";
 import type { Change, TopicChange } from "./cluster-state.ts";
 import type { Assignment, Command } from "./commands.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
@@ -543,12 +543,8 @@ export class Reconciler {
   }
 
   #lookAtUnsettled(): void {
-    const { state } = this.#parts.controller;
-    for (const name of state.names) {
-      const { topicId, moves } = state.topic(name)!;
-      for (const [partition, { settled, removing }] of moves)
-        if (!settled || removing.length > 0) this.#look(logIdOf({ topicId, partition }));
-    }
+    for (const { move, ...place } of movesIn(this.#parts.controller.state))
+      if (!move.settled || move.removing.length > 0) this.#look(logIdOf(place));
   }
 }
 
