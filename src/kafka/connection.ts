@@ -107,11 +107,6 @@ export class Connection implements ListedConnection {
     this.#readInTurn(this.#newcomers.orSpareFor(this.address), costs.open);
   }
 
-  /** No request is here. */
-  get isIdle(): boolean {
-    return this.#slots.length === 0 && this.#inbox.unfinished === null && this.#unsent.bytes === 0;
-  }
-
   /** Where nobody has to, all have. */
   get isLoggedIn(): boolean {
     return !this.#session.isStranger;
@@ -187,7 +182,7 @@ export class Connection implements ListedConnection {
     for (const frame of this.#inbox.waiting.splice(0)) this.#inbox.release(frame);
     // A parked fetch tells what it has.
     this.#leaving.abort();
-    if (this.isIdle) this.#wire.end();
+    if (this.#isAnswered) this.#wire.end();
   }
 
   /** Others need the room. */
@@ -200,6 +195,11 @@ export class Connection implements ListedConnection {
   /** The node has less to write: requests are read again. */
   relieved(): void {
     this.#pace();
+  }
+
+  /** All that was begun. One that ends begins nothing more, so the rest of a request is not waited for. */
+  get #isAnswered(): boolean {
+    return this.#slots.length === 0 && this.#unsent.bytes === 0;
   }
 
   get #isBusy(): boolean {
@@ -399,7 +399,7 @@ export class Connection implements ListedConnection {
     else this.#next();
     this.#pace();
     const isDone = this.#isEnding || (this.#endedBy === "client" && !this.#inbox.hasMore);
-    if (isDone && this.isIdle) this.#wire.end();
+    if (isDone && this.#isAnswered) this.#wire.end();
   }
 
   #send(): void {

@@ -150,6 +150,13 @@ for (const state of ["open", "closed"])
     },
   );
 
+test("a port that closes ends a connection whose next request is half there", async () => {
+  const { table, send, held } = await open();
+  send(write().subarray(0, 12));
+  table.finish();
+  expect(held()).toBe(0);
+});
+
 test.each([
   ["can log in again", [login, write()], [0, 10, 20, 30], 1],
   ["must log in again", [write()], [0, 10, 20], 0],
