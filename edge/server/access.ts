@@ -43,13 +43,10 @@ const managementRoutes: readonly Route[] = [
     id: "addApiKey",
     path: "/v1/api-keys",
     summary: "Make an API key for a principal",
-    bodies: { "application/json": "NewApiKey" },
+    json: "NewApiKey",
     answers: made,
-    async handle(call) {
-      const body = await call.jsonBody("NewApiKey");
-      if (!body.ok) return call.refuse(body);
-      return tell(call, 201, await addApiKey(call.services.security, call.caller, body.value));
-    },
+    handle: async (call, body) =>
+      tell(call, 201, await addApiKey(call.services.security, call.caller, body)),
   }),
   route({
     ...changing,
@@ -66,12 +63,10 @@ const managementRoutes: readonly Route[] = [
     id: "rotateApiKey",
     path: "/v1/api-keys/{name}/rotate",
     summary: "Replace the API key of this id: the old one expires after a grace period",
-    bodies: { "application/json": "RotateApiKey" },
+    json: "RotateApiKey",
     answers: made,
-    async handle(call) {
-      const body = await call.jsonBody("RotateApiKey");
-      if (!body.ok) return call.refuse(body);
-      const wanted = { id: call.name, graceMs: body.value.graceMs ?? graceMsDefault };
+    async handle(call, body) {
+      const wanted = { id: call.name, graceMs: body.graceMs ?? graceMsDefault };
       return tell(call, 201, await rotateApiKey(call.services.security, call.caller, wanted));
     },
   }),
@@ -96,18 +91,18 @@ const managementRoutes: readonly Route[] = [
     id: "addAcls",
     path: "/v1/acls",
     summary: "Add ACLs: all of them or none",
-    bodies: { "application/json": "Acls" },
+    json: "Acls",
     answers: { 200: { description: "All are there", shape: "AclsChanged" } },
-    handle: (call) => changeAcls(call, addAcls),
+    handle: (call, body) => changeAcls(call, body, addAcls),
   }),
   route({
     ...changing,
     id: "removeAcls",
     path: "/v1/acls/remove",
     summary: "Remove exactly these ACLs",
-    bodies: { "application/json": "Acls" },
+    json: "Acls",
     answers: { 200: { description: "None of them is there", shape: "AclsChanged" } },
-    handle: (call) => changeAcls(call, removeAcls),
+    handle: (call, body) => changeAcls(call, body, removeAcls),
   }),
   route({
     ...changing,
@@ -115,14 +110,12 @@ const managementRoutes: readonly Route[] = [
     method: "PUT",
     path: "/v1/auth",
     summary: "Set the weakest auth mode that a node of this cluster may run with",
-    bodies: { "application/json": "AuthMode" },
+    json: "AuthMode",
     answers: { 200: { description: "Committed", shape: "SecurityChanged" } },
-    async handle(call) {
-      const body = await call.jsonBody("AuthMode");
-      if (!body.ok) return call.refuse(body);
+    async handle(call, body) {
       const { security } = call.services;
-      const changed = await security.change([facts.put("auth", body.value.mode)]);
-      if (changed.ok) security.audit.changed(call.caller, "auth.mode", body.value);
+      const changed = await security.change([facts.put("auth", body.mode)]);
+      if (changed.ok) security.audit.changed(call.caller, "auth.mode", body);
       return tell(call, 200, changed);
     },
   }),
@@ -155,11 +148,13 @@ const authIsOff = refuse(
   "Auth is off, so keys and ACLs would have no effect. Start the node with --secure, --auth on or --auth observe",
 );
 
-async function changeAcls(call: RouteContext, change: typeof addAcls): Promise<HttpAnswer> {
-  const body = await call.jsonBody("Acls");
-  if (!body.ok) return call.refuse(body);
+async function changeAcls(
+  call: RouteContext,
+  body: BodyTypes["Acls"],
+  change: typeof addAcls,
+): Promise<HttpAnswer> {
   const { security } = call.services;
-  const acls = body.value.acls.map(withDefaults);
+  const acls = body.acls.map(withDefaults);
   const behind = await security.catchUp();
   if (behind !== null) return call.refuse(behind);
   const before = acls.map((acl) => hasAcl(security, acl));

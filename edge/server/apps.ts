@@ -31,11 +31,9 @@ export const appRoutes: readonly Route[] = [
       "Have the nodes run an app, or a new version of it, with the caller's rights. Needs --allow-deploy",
     action: "alter",
     resource: "cluster",
-    bodies: { "application/json": "NewApp" },
+    json: "NewApp",
     answers: { 200: { description: "Stored; its status tells when it runs", shape: "App" } },
-    async handle(call) {
-      const body = await call.jsonBody("NewApp");
-      if (!body.ok) return call.refuse(body);
+    async handle(call, body) {
       if (call.services.options.allowDeploy !== true)
         return call.refuse(
           refuse("policy_violation", "Cannot deploy: this node was started without --allow-deploy"),
@@ -43,7 +41,7 @@ export const appRoutes: readonly Route[] = [
       if (!isAppName(call.name))
         return call.refuse(refuse("invalid_request", `The name of an app is ${appNameRule}`));
       const { principal, narrowed } = call.caller;
-      const { code, shards: tasks } = body.value;
+      const { code, shards: tasks } = body;
       const jobs = await jobsOf(call);
       const before = await jobs.get(nameOf(call));
       const ifRevision =
@@ -80,14 +78,12 @@ export const appRoutes: readonly Route[] = [
     summary: "Stop an app, or start it again",
     action: "alter",
     resource: "cluster",
-    bodies: { "application/json": "AppTarget" },
+    json: "AppTarget",
     answers: { 200: { description: "Stored; its status tells when it is so", shape: "App" } },
-    async handle(call) {
-      const body = await call.jsonBody("AppTarget");
-      if (!body.ok) return call.refuse(body);
+    async handle(call, body) {
       const jobs = await jobsOf(call);
       const { spec } = granted(await jobs.get(nameOf(call)));
-      const changed = await jobs.put({ ...spec, ...body.value }, { ifRevision: spec.revision });
+      const changed = await jobs.put({ ...spec, ...body }, { ifRevision: spec.revision });
       return call.json(200, shown(granted(changed).spec));
     },
   }),

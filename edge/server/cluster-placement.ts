@@ -26,12 +26,10 @@ export const placementRoutes: readonly Route[] = [
     method: "PATCH",
     summary: "Set the placement configs of all topics that do not set them; null resets",
     action: "alter",
-    bodies: { "application/json": "AlterConfigs" },
-    async handle(call) {
-      const body = await call.jsonBody("AlterConfigs");
-      if (!body.ok) return call.refuse(body);
+    json: "AlterConfigs",
+    async handle(call, body) {
       const { cluster } = call.services.broker;
-      const outcome = await cluster.alterPlacement(configChanges(body.value));
+      const outcome = await cluster.alterPlacement(configChanges(body));
       return outcome.ok ? call.json(200, cluster.placement(call.shows)) : call.refuse(outcome);
     },
   }),

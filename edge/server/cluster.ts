@@ -100,7 +100,7 @@ export const clusterRoutes: readonly Route[] = [
     summary: "Hand the leadership of a partition, or of the controller, to another of its voters",
     action: "alter",
     resource: "cluster",
-    bodies: { "application/json": "TransferLeadership" },
+    json: "TransferLeadership",
     answers: { 200: { description: "That node leads", shape: "LeadershipTransferred" } },
     handle: transferLeadership,
   }),
@@ -111,12 +111,9 @@ export const clusterRoutes: readonly Route[] = [
     summary: "Say, for good, how a transaction has ended whose marker was in damaged records",
     action: "alter",
     resource: "cluster",
-    bodies: { "application/json": "SettleDoubt" },
+    json: "SettleDoubt",
     answers: { 200: { description: "It is no longer in doubt", shape: "DoubtSettled" } },
-    async handle(call) {
-      const body = await call.jsonBody("SettleDoubt");
-      if (!body.ok) return call.refuse(body);
-      const { topic, partition, producerId, offset, outcome } = body.value;
+    async handle(call, { topic, partition, producerId, offset, outcome }) {
       const ruling = { type: outcome, producerId, offset };
       const { transactions } = call.services.broker;
       const settled = await transactions.settleDoubt({ topic, partition }, ruling);
@@ -147,12 +144,9 @@ export const clusterRoutes: readonly Route[] = [
     action: "alter",
     resource: "cluster",
     isProcedure: true,
-    bodies: { "application/json": "RecoverCluster" },
+    json: "RecoverCluster",
     answers: { 200: { description: "The nodes that are left start anew", shape: "Recovery" } },
-    async handle(call) {
-      const body = await call.jsonBody("RecoverCluster");
-      if (!body.ok) return call.refuse(body);
-      const { clusterId, nodes } = body.value;
+    async handle(call, { clusterId, nodes }) {
       const plan = await call.services.broker.cluster.recover(clusterId, nodes);
       return plan.ok ? call.json(200, recoveryJson(plan)) : call.refuse(plan);
     },
@@ -165,12 +159,10 @@ export const clusterRoutes: readonly Route[] = [
       "Finish an upgrade: from then on no node can go back to the version before; or hold it",
     action: "alter",
     resource: "cluster",
-    bodies: { "application/json": "ChangeLevel" },
+    json: "ChangeLevel",
     answers: { 200: { description: "The level as it is now", shape: "ClusterLevel" } },
-    async handle(call) {
-      const body = await call.jsonBody("ChangeLevel");
-      if (!body.ok) return call.refuse(body);
-      const outcome = await call.services.broker.cluster.changeLevel(body.value);
+    async handle(call, body) {
+      const outcome = await call.services.broker.cluster.changeLevel(body);
       return outcome.ok ? call.json(200, levelJson(outcome.level)) : call.refuse(outcome);
     },
   }),
@@ -262,14 +254,14 @@ function placeIn(text: string): { readonly topic: string; readonly partition: nu
   return topic === undefined ? null : { topic, partition: Number(partition) };
 }
 
-async function transferLeadership(call: RouteContext): Promise<HttpAnswer> {
-  const body = await call.jsonBody("TransferLeadership");
-  if (!body.ok) return call.refuse(body);
-  const place = placeOf(body.value);
+async function transferLeadership(
+  call: RouteContext,
+  body: BodyTypes["TransferLeadership"],
+): Promise<HttpAnswer> {
+  const place = placeOf(body);
   if (typeof place === "object" && "ok" in place) return call.refuse(place);
-  const { to } = body.value;
-  const outcome = await call.services.broker.cluster.transferLeadership(place, to);
-  return outcome.ok ? call.json(200, { leader: to }) : call.refuse(outcome);
+  const outcome = await call.services.broker.cluster.transferLeadership(place, body.to);
+  return outcome.ok ? call.json(200, { leader: body.to }) : call.refuse(outcome);
 }
 
 function placeOf(body: BodyTypes["TransferLeadership"]): LogPlace | Refusal {

@@ -29,13 +29,9 @@ export const fenceRoutes: readonly Route[] = [
     action: "alter",
     resource: "topic",
     redirects: true,
-    bodies: { "application/json": "SetFence" },
+    json: "SetFence",
     answers,
-    async handle(call) {
-      const body = await call.jsonBody("SetFence");
-      if (!body.ok) return call.refuse(body);
-      return change(call as unknown as RouteContext, body.value);
-    },
+    handle: change,
   }),
   route({
     id: "clearFence",

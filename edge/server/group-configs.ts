@@ -6,6 +6,7 @@ import type { HttpAnswer } from "../http/message.ts";
 import { askGroup, changeGroup } from "./group-requests.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
+import { configChanges } from "./topics.ts";
 
 const configs = {
   path: "/v1/groups/{group}/configs",
@@ -28,14 +29,10 @@ export const groupConfigRoutes: readonly Route[] = [
     method: "PATCH",
     summary: "Set a group's configs; null resets one",
     action: "alter_configs",
-    bodies: { "application/json": "AlterConfigs" },
-    async handle(call) {
-      const body = await call.jsonBody("AlterConfigs");
-      if (!body.ok) return call.refuse(body);
-      const changes = Object.entries(body.value).map(([name, value]) => {
-        return { name, value: value === null ? null : String(value) };
-      });
-      const topic = String(body.value[deadLetterConfig] ?? "");
+    json: "AlterConfigs",
+    async handle(call, body) {
+      const changes = Object.entries(configChanges(body)).map(([name, value]) => ({ name, value }));
+      const topic = String(body[deadLetterConfig] ?? "");
       const forbidden =
         forbiddenDeadLetters(call, topic) ??
         (changes.some(makesCopies) ? await forbiddenCopies(call) : null);

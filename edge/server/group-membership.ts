@@ -1,5 +1,6 @@
 // A member's requests beside poll: join and heartbeat for who reads or works in its own way, and leave.
 
+import type { BodyTypes } from "../contract/schemas.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { GroupMember } from "./group-member.ts";
 import { memberOf } from "./group-poll.ts";
@@ -7,10 +8,11 @@ import { placeNew } from "./group-start.ts";
 import type { RouteContext } from "./route-context.ts";
 
 /** Poll without records: where to read is told instead. */
-export async function handleJoin(call: RouteContext): Promise<HttpAnswer> {
-  const body = await call.jsonBody("GroupJoin");
-  if (!body.ok) return call.refuse(body);
-  const member = await memberOf(call, body.value);
+export async function handleJoin(
+  call: RouteContext,
+  body: BodyTypes["GroupJoin"],
+): Promise<HttpAnswer> {
+  const member = await memberOf(call, body);
   if ("ok" in member) return call.refuse(member);
   const refusal = (await member.speak()) ?? (await placeNew(call, member));
   await member.leaveIfUntold(refusal);
@@ -20,10 +22,10 @@ export async function handleJoin(call: RouteContext): Promise<HttpAnswer> {
   return call.json(200, { token, assignment, heartbeatMs, positions });
 }
 
-export async function handleHeartbeat(call: RouteContext): Promise<HttpAnswer> {
-  const body = await call.jsonBody("GroupHeartbeat");
-  if (!body.ok) return call.refuse(body);
-  const { done, token: before } = body.value;
+export async function handleHeartbeat(
+  call: RouteContext,
+  { done, token: before }: BodyTypes["GroupHeartbeat"],
+): Promise<HttpAnswer> {
   const member = await GroupMember.of(call, { token: before });
   if ("ok" in member) return call.refuse(member);
   const wanted = await member.keepAlive(done);
@@ -33,10 +35,11 @@ export async function handleHeartbeat(call: RouteContext): Promise<HttpAnswer> {
   return call.json(200, { token, assignment, heartbeatMs, wantedBack });
 }
 
-export async function handleLeave(call: RouteContext): Promise<HttpAnswer> {
-  const body = await call.jsonBody("GroupLeave");
-  if (!body.ok) return call.refuse(body);
-  const member = await memberOf(call, body.value);
+export async function handleLeave(
+  call: RouteContext,
+  body: BodyTypes["GroupLeave"],
+): Promise<HttpAnswer> {
+  const member = await memberOf(call, body);
   if ("ok" in member) return call.refuse(member);
   const refusal = await member.leave();
   return refusal === null ? call.json(200, { left: true }) : call.refuse(member.told(refusal));

@@ -61,10 +61,10 @@ async function storedOffsets(call: RouteContext): Promise<Stored | Refusal> {
 
 type Offset = BodyTypes["CommitOffsets"]["offsets"][number];
 
-export async function handleCommitOffsets(call: RouteContext): Promise<HttpAnswer> {
-  const body = await call.jsonBody("CommitOffsets");
-  if (!body.ok) return call.refuse(body);
-  const { offsets, token } = body.value;
+export async function handleCommitOffsets(
+  call: RouteContext,
+  { offsets, token }: BodyTypes["CommitOffsets"],
+): Promise<HttpAnswer> {
   const refusal = await commit(call, offsets, token);
   return refusal === null ? call.json(200, { committed: offsets.length }) : call.refuse(refusal);
 }
@@ -140,10 +140,11 @@ export async function checkOffsets(
   return (await offsetFault(call, wanted)) ?? topics;
 }
 
-export async function handleMoveOffsets(call: RouteContext): Promise<HttpAnswer> {
-  const body = await call.jsonBody("MoveOffsets");
-  if (!body.ok) return call.refuse(body);
-  const { topic, partitions = [], dryRun = false } = body.value;
+export async function handleMoveOffsets(
+  call: RouteContext,
+  body: BodyTypes["MoveOffsets"],
+): Promise<HttpAnswer> {
+  const { topic, partitions = [], dryRun = false } = body;
   const forbidden = call.forbiddenTopics("read", [topic]);
   if (forbidden !== null) return call.refuse(forbidden);
   const { broker } = call.services;
@@ -152,7 +153,7 @@ export async function handleMoveOffsets(call: RouteContext): Promise<HttpAnswer>
   const caughtUp = await (named.length > 0 ? catchUpWith(broker, named) : broker.cluster.catchUp());
   if (!caughtUp.ok) return call.refuse(caughtUp);
   const topicId = broker.topics.named(topic)?.topicId;
-  const moves = await movesOf(call, body.value);
+  const moves = await movesOf(call, body);
   if ("ok" in moves) return call.refuse(moves);
   const offsets = moves.map((one) => ({ ...one, topicId, offset: one.new }));
   const refusal = dryRun || offsets.length === 0 ? null : await commit(call, offsets);

@@ -76,16 +76,10 @@ export const issuerRoutes: readonly Route[] = [
     id: "revokeSubject",
     path: "/v1/revocations",
     summary: "End all tokens, sessions and tickets that one subject has now",
-    bodies: { "application/json": "RevokeSubject" },
+    json: "RevokeSubject",
     answers: { 200: { description: "Revoked", shape: "RevokedSubject" } },
-    async handle(call) {
-      const body = await call.jsonBody("RevokeSubject");
-      return tell(
-        call,
-        200,
-        body.ok ? await revokeSubject(call.services.security, call.caller, body.value) : body,
-      );
-    },
+    handle: async (call, body) =>
+      tell(call, 200, await revokeSubject(call.services.security, call.caller, body)),
   }),
   route({
     ...shows,

@@ -35,17 +35,15 @@ const settleRoute = (verb: keyof Settling, shape: "Ack" | "Nack" | "Extend", sum
     id: `${verb}Leases`,
     path: `/v1/groups/{group}/${verb}`,
     summary,
-    bodies: { "application/json": shape },
+    json: shape,
     answers: {
       200: { description: "All of them", shape: "LeasesSettled" },
       207: { description: "Not those that it names", shape: "LeasesSettled" },
     },
-    async handle(call) {
-      const body = await call.jsonBody(shape);
-      if (!body.ok) return call.refuse(body);
-      const failed = await settle(call, { [verb]: body.value });
+    async handle(call, body) {
+      const failed = await settle(call, { [verb]: body });
       if ("ok" in failed) return call.refuse(failed);
-      const settled = body.value.leases.length - failed.length;
+      const settled = body.leases.length - failed.length;
       return call.json(failed.length === 0 ? 200 : 207, { settled, failed });
     },
   });

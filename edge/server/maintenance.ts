@@ -32,16 +32,9 @@ export const maintenanceRoutes: readonly Route[] = [
     method: "PUT",
     summary: "Drain a node of its leaderships or of everything, or put it back into service",
     action: "alter",
-    bodies: { "application/json": "SetMaintenance" },
-    async handle(call) {
-      const body = await call.jsonBody("SetMaintenance");
-      return answer(
-        call,
-        body.ok
-          ? await call.services.broker.cluster.setMaintenance(call.node, body.value.mode)
-          : body,
-      );
-    },
+    json: "SetMaintenance",
+    handle: async (call, body) =>
+      answer(call, await call.services.broker.cluster.setMaintenance(call.node, body.mode)),
   }),
   route({
     ...ofBalance,
@@ -57,14 +50,9 @@ export const maintenanceRoutes: readonly Route[] = [
     method: "PATCH",
     summary: "Pause or resume the moves that even out disks and load",
     action: "alter",
-    bodies: { "application/json": "AlterRebalance" },
-    async handle(call) {
-      const body = await call.jsonBody("AlterRebalance");
-      return answer(
-        call,
-        body.ok ? await call.services.broker.cluster.alterRebalance(body.value) : body,
-      );
-    },
+    json: "AlterRebalance",
+    handle: async (call, body) =>
+      answer(call, await call.services.broker.cluster.alterRebalance(body)),
   }),
 ];
 

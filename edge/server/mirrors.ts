@@ -45,12 +45,9 @@ export const mirrorRoutes: readonly Route[] = [
     summary: "Copy topics of another cluster from now on, with their offsets",
     action: "alter",
     auditsItself: true,
-    bodies: { "application/json": "NewMirror" },
+    json: "NewMirror",
     answers: { 201: { description: "The source has answered", shape: "Mirror" } },
-    async handle(call) {
-      const body = await call.jsonBody("NewMirror");
-      if (!body.ok) return call.refuse(body);
-      const { name, from, pattern: topics, acls = true } = body.value;
+    async handle(call, { name, from, pattern: topics, acls = true }) {
       const made = await (
         await mirrorsOf(call)
       ).create({ name, from: endpointOf(from), topics, acls });
@@ -102,15 +99,13 @@ export const mirrorRoutes: readonly Route[] = [
     path: "/v1/mirrors/{name}/switch",
     summary: "Take the topics over without loss; the source mirrors them from `back`",
     action: "alter",
-    bodies: { "application/json": "MirrorSwitch" },
+    json: "MirrorSwitch",
     answers: {
       202: { description: "Begun: the status tells when each is owned", shape: "MirrorTakeover" },
     },
-    async handle(call) {
-      const body = await call.jsonBody("MirrorSwitch");
-      if (!body.ok) return call.refuse(body);
+    async handle(call, body) {
       const mirrors = await mirrorsOf(call);
-      return call.json(202, await mirrors.switchOver(call.name, endpointOf(body.value.back)));
+      return call.json(202, await mirrors.switchOver(call.name, endpointOf(body.back)));
     },
   }),
   route({
@@ -120,15 +115,13 @@ export const mirrorRoutes: readonly Route[] = [
     path: "/v1/mirrors/{name}/promote",
     summary: "Take the topics over from a dead source, without what was not copied",
     action: "alter",
-    bodies: { "application/json": "MirrorPromotion" },
+    json: "MirrorPromotion",
     answers: { 200: { description: "They are owned here", shape: "MirrorPromoted" } },
-    async handle(call) {
-      const body = await call.jsonBody("MirrorPromotion");
-      if (!body.ok) return call.refuse(body);
-      if (!body.value.acceptLoss)
+    async handle(call, body) {
+      if (!body.acceptLoss)
         return call.refuse(refuse("invalid_request", "Cannot promote: acceptLoss must be true"));
       const mirrors = await mirrorsOf(call);
-      return call.json(200, await mirrors.promote(call.name, endpointOf(body.value.back)));
+      return call.json(200, await mirrors.promote(call.name, endpointOf(body.back)));
     },
   }),
   route({

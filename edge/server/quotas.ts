@@ -30,12 +30,10 @@ export const quotaRoutes: readonly Route[] = [
     summary: "Set rates of a user, a client id or both; null removes a rate",
     auditsItself: true,
     action: "alter_configs",
-    bodies: { "application/json": "QuotaChange" },
+    json: "QuotaChange",
     answers: { 200: { description: "The quota afterwards", shape: "Quota" } },
-    async handle(call) {
-      const body = await call.jsonBody("QuotaChange");
-      if (!body.ok) return call.refuse(body);
-      const changed = await alterQuota(call.services.security, call.caller, body.value);
+    async handle(call, body) {
+      const changed = await alterQuota(call.services.security, call.caller, body);
       return changed.ok ? call.json(200, changed.quota) : call.refuse(changed);
     },
   }),

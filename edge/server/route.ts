@@ -7,7 +7,7 @@
 import type { Answering } from "../http/message.ts";
 import type { Action, Resource } from "../../src/authorize.ts";
 import type { RateName } from "../../src/security/quota-table.ts";
-import type { ShapeName } from "../contract/schemas.ts";
+import type { BodyTypes, ShapeName } from "../contract/schemas.ts";
 import type { Schema } from "../contract/json-schema.ts";
 import type { RouteContext } from "./route-context.ts";
 
@@ -105,10 +105,29 @@ export type Route = RouteDeclaration<Fields, Fields>;
 export type RouteFinder = (method: string, path: string) => Route | undefined;
 
 /** Checks the handler against its declaration, then forgets the types. `query` or `headers` left out: it has none. */
-export function route<const Q extends Fields = {}, const H extends Fields = {}>(
-  declaration: Omit<RouteDeclaration<Q, H>, "query" | "headers"> & { query?: Q; headers?: H },
-): Route {
-  return { query: {}, headers: {}, ...declaration } as unknown as Route;
+export function route<
+  const Q extends Fields = {},
+  const H extends Fields = {},
+  B extends keyof BodyTypes = never,
+>({
+  json,
+  handle,
+  ...rest
+}: Omit<RouteDeclaration<Q, H>, "query" | "headers" | "handle"> & {
+  query?: Q;
+  headers?: H;
+  /** In place of `bodies`: the handler begins with a body of this shape, read and checked by jsonBody(). */
+  json?: B;
+  handle: (call: RouteContext<Q, H>, body: BodyTypes[B]) => Answering;
+}): Route {
+  const ofJson = json && {
+    bodies: { "application/json": json },
+    async handle(call: RouteContext<Q, H>) {
+      const body = await call.jsonBody(json);
+      return body.ok ? await handle(call, body.value) : call.refuse(body);
+    },
+  };
+  return { query: {}, headers: {}, handle, ...rest, ...ofJson } as unknown as Route;
 }
 
 /** The table with each row a second time under the topic's id. */

@@ -74,7 +74,7 @@ export const subscriptionRoutes: readonly Route[] = [
     method: "PUT",
     path,
     summary: "Push the records of topics to a URL, with the caller's rights",
-    bodies: { "application/json": "NewSubscription" },
+    json: "NewSubscription",
     answers: { ...stored, 201: { description: "Made, with its secret", shape: "Subscription" } },
     handle: putSubscription,
   }),
@@ -169,10 +169,10 @@ async function listSubscriptions(call: RouteContext<typeof listFields>): Promise
   return call.json(200, { items, next: found.length > page.length ? page.at(-1)?.name : null });
 }
 
-async function putSubscription(call: RouteContext): Promise<HttpAnswer> {
-  const body = await call.jsonBody("NewSubscription");
-  if (!body.ok) return call.refuse(body);
-  const { url, secret: given, from, ...asked } = body.value;
+async function putSubscription(
+  call: RouteContext,
+  { url, secret: given, from, ...asked }: BodyTypes["NewSubscription"],
+): Promise<HttpAnswer> {
   const settings = settingsOf(asked);
   const { group, topics, deadLetterTopic } = settings;
   const { urlFault } = await import("../../src/outbound.ts");

@@ -63,7 +63,7 @@ export const topicRoutes: readonly Route[] = [
     quota: "controller_mutation_rate",
     action: "create",
     resource: "named_in_body",
-    bodies: { "application/json": "NewTopic" },
+    json: "NewTopic",
     answers: { 201: { description: "Created", shape: "Topic" } },
     handle: createTopic,
   }),
@@ -123,15 +123,13 @@ export const topicRoutes: readonly Route[] = [
     quota: "controller_mutation_rate",
     action: "alter",
     resource: "topic",
-    bodies: { "application/json": "AddPartitions" },
+    json: "AddPartitions",
     answers: described,
-    async handle(call) {
-      const body = await call.jsonBody("AddPartitions");
-      if (!body.ok) return call.refuse(body);
+    async handle(call, body) {
       const before = partitionCountOf(call);
       const raised = await call.services.broker.topics.addPartitions(
         call.topic,
-        body.value.partitions,
+        body.partitions,
         meantBy(call),
       );
       if (!("ok" in raised)) call.charge("controller_mutation_rate", raised.partitions - before);
@@ -187,12 +185,10 @@ export const topicRoutes: readonly Route[] = [
     summary: "Set configs; null resets one",
     action: "alter_configs",
     resource: "topic",
-    bodies: { "application/json": "AlterConfigs" },
+    json: "AlterConfigs",
     answers: described,
-    async handle(call) {
-      const body = await call.jsonBody("AlterConfigs");
-      if (!body.ok) return call.refuse(body);
-      const changes = configChanges(body.value);
+    async handle(call, body) {
+      const changes = configChanges(body);
       const meant = meantBy(call);
       const altered = await call.services.broker.topics.alterConfigs(call.topic, changes, meant);
       return answerTopic(call, call.lostTopic() ?? altered);
@@ -254,12 +250,10 @@ function newTopic(name: string, body: BodyTypes["EnsureTopic"]): NewTopic {
   return { name, partitions, replicationFactor, configs: configs && mapValues(configs, String) };
 }
 
-async function createTopic(call: RouteContext): Promise<HttpAnswer> {
-  const body = await call.jsonBody("NewTopic");
-  if (!body.ok) return call.refuse(body);
-  const forbidden = call.forbidden("create", { type: "topic", name: body.value.name });
+async function createTopic(call: RouteContext, body: BodyTypes["NewTopic"]): Promise<HttpAnswer> {
+  const forbidden = call.forbidden("create", { type: "topic", name: body.name });
   if (forbidden !== null) return call.refuse(forbidden);
-  const outcome = await call.services.broker.topics.create(newTopic(body.value.name, body.value));
+  const outcome = await call.services.broker.topics.create(newTopic(body.name, body));
   return "ok" in outcome ? call.refuse(outcome) : created(call, outcome);
 }
 

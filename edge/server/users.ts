@@ -39,16 +39,14 @@ export const userRoutes: readonly Route[] = [
     auditsItself: true,
     action: "alter",
     resource: "cluster",
-    bodies: { "application/json": "NewUser" },
+    json: "NewUser",
     answers: {
       200: { description: "Set for SCRAM-SHA-256 and SCRAM-SHA-512", shape: "ChangedUser" },
     },
-    async handle(call) {
-      const body = await call.jsonBody("NewUser");
-      if (!body.ok) return call.refuse(body);
+    async handle(call, body) {
       const { security, world } = call.services;
       const made = Buffer.from(world.randomBytes(24)).toString("hex");
-      const { name, password = made } = body.value;
+      const { name, password = made } = body;
       if (typeof password !== "string" || password.length < 8 || password.length > 1_024)
         return call.refuse(
           refuse("unacceptable_credential", "A password is a text of 8 to 1,024 characters"),

@@ -40,13 +40,9 @@ export const connectorRoutes: readonly Route[] = [
     id: "previewConnector",
     path: "/v1/connectors/preview",
     summary: "The first ten records of a configuration, behind its transforms; nothing is written",
-    bodies: { "application/json": "PreviewConnector" },
+    json: "PreviewConnector",
     answers: { 200: { description: "Those that came within 10 s", shape: "ConnectorPreview" } },
-    async handle(call) {
-      const body = await call.jsonBody("PreviewConnector");
-      if (!body.ok) return call.refuse(body);
-      return await answer(call, (admin) => admin.preview(body.value.config));
-    },
+    handle: (call, body) => answer(call, (admin) => admin.preview(body.config)),
   }),
   route({
     ...changing,
