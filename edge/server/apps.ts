@@ -1,11 +1,12 @@
 // /v1/apps: Streams apps that the nodes run. Left to others: placing and restarting their tasks (src/jobs).
 
-import { Fault, granted, refuse } from "../../src/errors.ts";
-import type { JobName, Jobs, JobSpec, NewJob } from "../../src/jobs/job.ts";
+import { granted, refuse } from "../../src/errors.ts";
+import type { JobName, JobSpec, NewJob } from "../../src/jobs/job.ts";
 import { appNameRule, isAppName } from "../../src/streams/runtime/run-options.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
+import { nodePart } from "./services.ts";
 
 const path = "/v1/apps/{name}";
 
@@ -123,10 +124,7 @@ export const appRoutes: readonly Route[] = [
   }),
 ];
 
-function jobsOf({ services: { options } }: Pick<RouteContext, "services">): Promise<Jobs> {
-  if (options.jobs === undefined) throw new Fault("not_found", "A door without a node has no apps");
-  return options.jobs();
-}
+const jobsOf = ({ services }: Pick<RouteContext, "services">) => nodePart(services, "jobs")();
 
 const nameOf = ({ name }: Pick<RouteContext, "name">): JobName => ({ kind: "app", name });
 

@@ -11,6 +11,7 @@ import { respond } from "./response-headers.ts";
 import { forCaller } from "./leaving.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
+import { nodePart } from "./services.ts";
 
 const messagePack = "application/vnd.msgpack";
 /** The largest batch, and the words around it. */
@@ -54,9 +55,7 @@ async function answer(call: RouteContext, name: RouteName): Promise<HttpAnswer> 
   // A backup holds commits and silences an alert. The rights to read, which vouch for that, are not enforced yet.
   if (security.mode === "observe" && !security.authorize(caller, "alter", theCluster))
     return call.refuse(call.denial("alter", theCluster));
-  const { backups } = services.options;
-  if (backups === undefined)
-    return call.refuse(refuse("not_found", "A door without a node has no backups"));
+  const backups = nodePart(services, "backups");
   if (call.mediaType !== messagePack)
     return call.refuse(refuse("unsupported_media_type", `The body must be ${messagePack}`));
   const body = await call.body(questionBytesMax);

@@ -1,6 +1,6 @@
 // /v1/mirrors: this cluster's mirrors of others. /v1/mirroring: what the mirrors of others ask of this one.
 
-import { Fault, granted, refuse } from "../../src/errors.ts";
+import { granted, refuse } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { RouteName } from "../../src/mirror/protocol.ts";
 import type { EndpointBody } from "../contract/mirror-schemas.ts";
@@ -11,6 +11,7 @@ import { endTurn } from "./request-context.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
+import { nodePart } from "./services.ts";
 
 const ofCluster = { resource: "cluster", isProcedure: true } as const;
 const messagePack = "application/vnd.msgpack";
@@ -173,11 +174,9 @@ async function answerMirror(call: RouteContext, name: RouteName): Promise<HttpAn
 }
 
 async function mirrorsOf(call: RouteContext) {
-  const { options } = call.services;
-  if (options.mirrors === undefined)
-    throw new Fault("not_found", "A door without a node has no mirrors");
+  const load = nodePart(call.services, "mirrors");
   if (call.route.action === "alter") granted(await confirmCaller(call));
-  return await options.mirrors();
+  return await load();
 }
 
 const endpointOf = ({ urls, token, ca }: EndpointBody) => ({

@@ -2,9 +2,7 @@
 //
 // Left to others: all of the content (src/monitoring), /metrics itself (metrics.ts).
 
-import { Fault } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
-import type { Monitor } from "../../src/monitoring/monitor.ts";
 import { mediaTypes } from "../contract/names.ts";
 import { takeHeavyTurn } from "./heavy-requests.ts";
 import { answerListing } from "./listing.ts";
@@ -12,6 +10,7 @@ import { reachedAt } from "./request-context.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
+import { nodePart } from "./services.ts";
 
 /** Of /metrics/kafka, so that the partitions are surveyed for one caller at a time. */
 const pageBytes = limits.workedBytesMax / 4;
@@ -70,7 +69,4 @@ export const monitoringRoutes: readonly Route[] = [
   }),
 ];
 
-function monitorOf({ services: { options } }: RouteContext): Promise<Monitor> {
-  if (options.monitor === undefined) throw new Fault("not_found", "This door has no node to watch");
-  return options.monitor();
-}
+const monitorOf = ({ services }: RouteContext) => nodePart(services, "monitor")();

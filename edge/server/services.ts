@@ -3,6 +3,7 @@
 import type { Broker, TopicView } from "../../src/broker/broker.ts";
 import type { SlabPool } from "../../src/bytes/slab.ts";
 import type { DurableStreams } from "../../src/durable-streams/durable-streams.ts";
+import { Fault } from "../../src/errors.ts";
 import type { RecordCodecs } from "../../src/registry/record-codecs.ts";
 import type { S2 } from "../../src/s2/s2.ts";
 import type { Security } from "../../src/security/security.ts";
@@ -139,4 +140,11 @@ export interface Services {
   nextRequestId(): string;
   /** The door is closing: waits end, tails say `end`. */
   readonly closing: AbortSignal;
+}
+
+/** Throws the Fault not_found where the door stands without a node. */
+export function nodePart<Name extends keyof DoorOptions>({ options }: Services, name: Name) {
+  const part = options[name];
+  if (part === undefined) throw new Fault("not_found", `A door without a node has no ${name}`);
+  return part as Required<DoorOptions>[Name];
 }

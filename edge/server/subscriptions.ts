@@ -14,6 +14,7 @@ import { forbiddenDeadLetters } from "./group-configs.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Fields, type Route } from "./route.ts";
 import { nameListFields } from "./topics.ts";
+import { nodePart } from "./services.ts";
 
 type Call = Pick<
   RouteContext,
@@ -293,7 +294,4 @@ function audit({ services, caller, name }: RouteContext, verb: string, more: obj
   services.security.audit.changed(caller, `subscription.${verb}`, { name, ...more });
 }
 
-function pushOf({ services: { options } }: Call): Promise<Push> {
-  if (options.push !== undefined) return options.push();
-  throw new Fault("not_found", "A door without a node has no subscriptions");
-}
+const pushOf = ({ services }: Call) => nodePart(services, "push")();

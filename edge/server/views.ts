@@ -5,7 +5,6 @@
 
 import { Fault, refuse, type Refusal } from "../../src/errors.ts";
 import { topicOfView, usualRowsMax, viewTopicPrefix } from "../../src/views/table.ts";
-import type { Views } from "../../src/views/views.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { eventSourceFields, lastEventIdOf } from "./event-source.ts";
@@ -15,6 +14,7 @@ import { listFields } from "./topics.ts";
 import { respondWithEvents } from "./tail.ts";
 import { viewEvents } from "./view-events.ts";
 import { whileAllowed } from "./while-allowed.ts";
+import { nodePart } from "./services.ts";
 
 const sqlText = { type: "string", maxLength: 4_000 } as const;
 
@@ -183,8 +183,4 @@ function refusalOf(call: Pick<RouteContext, "name" | "forbidden">): Refusal | nu
   return call.forbidden("read", topicOf(call));
 }
 
-function viewsOf({ services: { options } }: Pick<RouteContext, "services">): Promise<Views> {
-  if (options.views === undefined)
-    throw new Fault("not_found", "A door without a node has no views");
-  return options.views();
-}
+const viewsOf = ({ services }: Pick<RouteContext, "services">) => nodePart(services, "views")();

@@ -1,15 +1,16 @@
 // The connectors of the cluster for the time of one request.
 
 import { ConnectorAdmin } from "../../../src/connect/connector-admin.ts";
-import { Fault, granted } from "../../../src/errors.ts";
+import { granted } from "../../../src/errors.ts";
 import { abortAfter } from "../../../src/world.ts";
 import type { RouteContext } from "../route-context.ts";
+import { nodePart } from "../services.ts";
 
 export async function withConnectors<T>(
-  { services: { broker, options, world }, caller, context }: RouteContext,
+  { services, caller, context }: RouteContext,
   work: (connectors: ConnectorAdmin) => Promise<T>,
 ): Promise<T> {
-  if (options.jobs === undefined) throw new Fault("not_found", "This door stands without a node");
+  const { broker, options, world } = services;
   using late = abortAfter(world, options.requestTimeoutMs);
   const signal = AbortSignal.any([late.signal, context.request.signal]);
   async function isRaised(fenceId: string): Promise<boolean> {
@@ -17,7 +18,7 @@ export async function withConnectors<T>(
     if (!found.ok && found.code === "transactional_id_not_found") return false;
     return granted(found).ok;
   }
-  const jobs = await options.jobs();
+  const jobs = await nodePart(services, "jobs")();
   const isExposed = options.isExposed === true;
   return await work(new ConnectorAdmin({ jobs, isRaised, caller, signal, isExposed }));
 }

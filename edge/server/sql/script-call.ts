@@ -20,6 +20,7 @@ import { weightOfValue } from "../object-turn.ts";
 import type { RouteContext } from "../route-context.ts";
 import { streamed } from "../streamed.ts";
 import { throttle } from "../throttling.ts";
+import { nodePart } from "../services.ts";
 
 /** Proxies close what is silent for long, and some readers on node:http after 5 s (../impatient-readers.ts). */
 const keepAliveMs = 4_000;
@@ -37,15 +38,13 @@ export class ScriptCall {
 
   async parts(): Promise<ScriptParts> {
     const { call } = this;
-    const { broker, world, options, closing } = call.services;
-    if (options.jobs === undefined || options.views === undefined)
-      throw new Fault("not_found", "A door without a node runs no SQL");
+    const { broker, world, closing } = call.services;
     const { principal, narrowed, host, subject } = call.caller;
     return {
       broker,
       world,
-      jobs: await options.jobs(),
-      views: options.views,
+      jobs: await nodePart(call.services, "jobs")(),
+      views: nodePart(call.services, "views"),
       owner: { principal, narrowed, host, subject },
       rights: {
         may: (action, name) => call.may(action, { type: "topic", name }),

@@ -11,7 +11,7 @@ import type { RequestContext } from "../../request-context.ts";
 import { respond } from "../../response-headers.ts";
 import type { RouteContext } from "../../route-context.ts";
 import type { Method, Route } from "../../route.ts";
-import type { Services } from "../../services.ts";
+import { nodePart, type Services } from "../../services.ts";
 import { decoded, streamsRoot, type Call } from "./call.ts";
 import { durableStreamsPath } from "./path.ts";
 import { describeStream, readStream } from "./reads.ts";
@@ -96,7 +96,7 @@ function withoutWakeToken(context: RequestContext): RequestContext {
 }
 
 async function run(http: RouteContext, [line, right, handle]: Operation, pattern: RegExp) {
-  const { broker, options, security } = http.services;
+  const { broker, security } = http.services;
   const named = pattern.exec(http.context.path)?.groups ?? {};
   const path = named["path"] === undefined ? "" : checkedPath(decoded(named["path"]));
   const id = named["id"] === undefined ? "" : subscriptions.checkedId(decoded(named["id"]));
@@ -105,9 +105,8 @@ async function run(http: RouteContext, [line, right, handle]: Operation, pattern
     granted(http.forbiddenThroughout({ type, name: id === "" ? topicOf(path) : id }));
   }
   granted(broker.levels.refusal("Durable Streams", 3));
-  if (options.durableStreams === undefined)
-    throw new Fault("not_found", "This door stands without a node, and has no streams");
-  const answer = await handle({ http, durable: await options.durableStreams(), path, id });
+  const durable = await nodePart(http.services, "durableStreams")();
+  const answer = await handle({ http, durable, path, id });
   if (/^(?:PUT|DELETE) /.test(line)) {
     const { request, path: asked } = http.context;
     security.audit.changed(http.caller, http.route.id, { method: request.method, path: asked });
