@@ -128,11 +128,6 @@ export class Connection implements Member {
     this.#pacing.open();
   }
 
-  /** No request is under way. */
-  get isIdle(): boolean {
-    return this.#exchange === null && this.#input === null && this.#outbox.unsentBytes === 0;
-  }
-
   get sentBytes(): number {
     return this.#exchange === null ? 0 : (this.#body?.sentBytes ?? 0);
   }
@@ -268,7 +263,7 @@ export class Connection implements Member {
   /** The node stops: what is under way is answered first. */
   finish(): void {
     if (this.#finishHttp2 !== null) this.#finishHttp2();
-    else if (this.isIdle) this.close();
+    else if (this.#exchange === null && this.#input === null) this.close();
   }
 
   /** `dueAt` has passed. */
@@ -559,7 +554,7 @@ export class Connection implements Member {
     this.#parts.uploads.leave(this);
     this.#body?.cancel();
     // What was sent ahead of an answer that ends the connection is not begun.
-    if (!keep) return this.close();
+    if (!keep || this.#parts.isStopping()) return this.close();
     this.counted();
     this.dueAt = this.#parts.now() + waits.idleMs;
     if (this.#input !== null || this.#isHalfClosed) this.#advanceLater();

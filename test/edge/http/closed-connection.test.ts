@@ -251,7 +251,7 @@ test.each(["offender", "crowding"])("a new connection waits behind no upload: %s
   slowed.budgetOf(address, "large")!.spend(Infinity);
   const wire = { remoteAddress: address, pause: ignore } as unknown as Wire;
   using pause = spyOn(wire, "pause");
-  expect(new Connection(partsWith({ slowed }), wire).isIdle).toBe(true);
+  expect(new Connection(partsWith({ slowed }), wire).answers).toBe(0);
   expect(pause).not.toHaveBeenCalled();
 });
 
@@ -317,3 +317,31 @@ test("a request whose caller has hung up while it waited for its turn knows of i
   turns[0]();
   expect(asked[0].signal.aborted).toBe(true);
 });
+
+test.each(["unsent", "streamed"])(
+  "a stop ends a connection behind an answer that had promised to keep it: %s",
+  async (how) => {
+    const budget = new TurnBudget(ignore, Infinity);
+    const stream = new TransformStream<Uint8Array, Uint8Array>();
+    let isStopping = false;
+    const parts = partsWith({
+      answer: () => ({ status: 200, headers: {}, body: how === "unsent" ? "a" : stream.readable }),
+      budget,
+      dearBudget: budget,
+      date: { text: "" },
+      isStopping: () => isStopping,
+    });
+    const write = ({ length }: string) => (isStopping || how === "streamed" ? length : 0);
+    const wire = { remoteAddress: "a", write, end: ignore } as unknown as Wire;
+    using end = spyOn(wire, "end");
+    const connection = new Connection(parts, wire);
+    connection.data(Buffer.from("GET / HTTP/1.1\r\nHost: h\r\n\r\n"));
+    isStopping = true;
+    connection.finish();
+    expect(end).not.toHaveBeenCalled();
+    if (how === "unsent") connection.drain();
+    else await stream.writable.close();
+    await nextTurn(systemWorld);
+    expect(end).toHaveBeenCalledTimes(1);
+  },
+);
