@@ -9,7 +9,7 @@ import { Services } from "../kafka/services.ts";
 import type { Security } from "../security/security.ts";
 import { doorConnectionsMax } from "../sockets/connections-max.ts";
 import type { ServerTls } from "../sockets/tls.ts";
-import type { World } from "../world.ts";
+import type { Timer, World } from "../world.ts";
 import { kafkaPortsTried, type KafkaOptions } from "./kafka-options.ts";
 import { mayMove } from "./known-kafka-port.ts";
 import type { Log } from "./logs.ts";
@@ -83,11 +83,13 @@ function pauseWhileHeld(
   listener: Listener,
   { security, world, log }: { security: Security; world: World; log: Log },
 ): void {
+  let retry: Timer | undefined;
   const follow = (): void => {
+    retry?.cancel();
     if (security.held !== null) return listener.pause();
     listener.resume().catch((fault: unknown) => {
       log.write("error", "Cannot open the Kafka port again, and will try on", { fault });
-      world.setTimer(rebindMs, follow);
+      retry = world.setTimer(rebindMs, follow);
     });
   };
   security.onChange(follow);
