@@ -167,7 +167,7 @@ async function answerMirror(call: RouteContext, name: RouteName): Promise<HttpAn
     records: recordsInTurn(call),
   });
   call.charge("consumer_byte_rate", answer.length);
-  const ended = call.lapsed();
+  const ended = name === "reads" ? call.lapsed() : null;
   return ended === null
     ? respond(context, { status: 200, type: messagePack }, answer)
     : call.refuse(ended);

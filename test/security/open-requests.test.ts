@@ -172,3 +172,15 @@ test("wrong keys are limited by network, and the right key still passes from the
   world.advance(101);
   expect(from("2001:db8::1")).toMatchObject({ code: "authentication_failed" });
 });
+
+test.each([
+  ["reads", 401],
+  ["changes", 200],
+])("a key that ends while a mirror's %s are done gets %d", async (route, status) => {
+  await addAcls(security, theNode, [aclOf("u", "alter", "cluster", "kafka-cluster")]);
+  const answer = () => revokeApiKey(security, theNode, made.id).then(() => new Uint8Array(1));
+  await door.close();
+  door = await openDoor({ security, mirrors: () => Promise.resolve({ answer } as never) });
+  const type = { "content-type": "application/vnd.msgpack" };
+  expect((await send(`POST /v1/mirroring/${route}`, "x", type)).status).toBe(status);
+});
