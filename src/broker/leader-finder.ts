@@ -325,6 +325,12 @@ export class LeaderFinder {
   }
 
   #nobody(reached: string): Refusal {
+    const detail = `Partition ${this.#parts.assignments.nameOf(this.logId)} has no leader that ${reached}; ${this.whyLeaderless()}`;
+    return refuse("not_leader_or_follower", detail, { retryAfterMs: 1_000 });
+  }
+
+  /** For a person, behind a semicolon: where the replicas are, and which of them this node does not reach. */
+  whyLeaderless(): string {
     const { assignments } = this.#parts;
     const nodes = assignments.nodesToAsk(this.logId);
     const wanted = assignments.of(this.logId).map(({ nodeId }) => nodeId);
@@ -343,7 +349,6 @@ export class LeaderFinder {
       leaving.length > 0
         ? ` and leaving node ${leaving.join(", ")}, and a majority of those that vote`
         : ", and a majority of them";
-    const detail = `Partition ${assignments.nameOf(this.logId)} has no leader that ${reached}; its replicas are on node ${wanted.join(", ")}${majority} must run. ${reach}${advice}`;
-    return refuse("not_leader_or_follower", detail, { retryAfterMs: 1_000 });
+    return `its replicas are on node ${wanted.join(", ")}${majority} must run. ${reach}${advice}`;
   }
 }

@@ -302,7 +302,7 @@ export class LocalBroker implements Broker {
       ...unfitPeersWarning(host),
       ...unkeptWarning(host, logs),
       ...awaitedWarning(host.awaitedLearners(), logs),
-      ...leaderlessWarning(logs.leaderless()),
+      ...leaderlessWarning(logs),
       ...soleVoterWarning(controller.state),
       ...votersWarnings(controller.state),
       ...this.#shares.warnings(),
@@ -347,12 +347,11 @@ function fullPeersWarning(full: readonly number[]): readonly string[] {
   return [`the disk of node ${full.join(" and ")} is full: replicas there take no records`];
 }
 
-function leaderlessWarning([first, ...more]: readonly string[]): readonly string[] {
+function leaderlessWarning(logs: PartitionLogs): readonly string[] {
+  const [first, ...more] = logs.leaderless().map(({ finder }) => finder);
   if (first === undefined) return [];
-  const named = more.length === 0 ? first : `${first} and ${more.length} more partitions`;
-  return [
-    `${named} ${more.length === 0 ? "has" : "have"} no leader. If this node reaches the nodes of all replicas (rivulet cluster status) and their disks have room, too many are damaged: rivulet cluster recover shows what is left`,
-  ];
+  const others = more.length === 0 ? "" : ` (like ${more.length} more)`;
+  return [`${logs.nameOf(first.logId)} has no leader${others}; ${first.whyLeaderless()}`];
 }
 
 /** Partitions that are to have several voters and have one, as after a recovery. Cost: every topic, while any replica moves. */

@@ -228,10 +228,9 @@ export class PartitionLogs {
     return known ?? this.#parts.partitions.peek(logId)?.bounds ?? emptyBounds;
   }
 
-  /** Names of partitions that somebody wanted to use here, and that have no leader. Cost: every log that was used. */
-  leaderless(): readonly string[] {
-    const missed = [...this.#logs.values()].filter(({ finder }) => finder.leaderless);
-    return missed.map(({ finder }) => this.nameOf(finder.logId));
+  /** Those that somebody wanted to use here, and that have no leader. Cost: every log that was used. */
+  leaderless(): readonly PartitionLog[] {
+    return [...this.#logs.values()].filter(({ finder }) => finder.leaderless);
   }
 
   /** For a person. */

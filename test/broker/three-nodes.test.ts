@@ -65,6 +65,16 @@ describe("three nodes", () => {
     expect(holders).toEqual([2, 2, 2]);
   });
 
+  test("warn of a partition without a leader by the nodes that are away, not by damage", async () => {
+    const cluster = await clusterWith();
+    for (const nodeId of [2, 3]) cluster.node(nodeId).crash();
+    await cluster.world.run(5_000);
+    await cluster.until(cluster.append(1, "t", ["a"], { timeoutMs: 2_000 }));
+    expect(cluster.broker(1).warnings()).toEqual([
+      expect.stringMatching(/^t-0 has no leader; .* no connection to node \d and \d$/),
+    ]);
+  });
+
   test("do not tell that a partition is led by a node that has died with its only replica", async () => {
     const cluster = await clusterWith({ replicationFactor: 1 });
     for (const nodeId of all) must(await cluster.until(cluster.append(nodeId, "t", ["a"])));
