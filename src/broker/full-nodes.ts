@@ -1,5 +1,6 @@
 // Whose disks take no records for lack of room, and who takes none for whatever reason.
 
+import type { Assignment } from "../cluster/commands.ts";
 import type { Controller } from "../cluster/controller.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
@@ -18,6 +19,9 @@ export const fullPeers = (host: FullNodesParts["host"]): readonly number[] =>
 export function fullNodes({ nodeId, host, journal }: FullNodesParts): readonly number[] {
   return [...fullPeers(host), ...(journal.healthState === "full" ? [nodeId] : [])];
 }
+
+export const fullAmong = (parts: FullNodesParts, replicas: Assignment): readonly number[] =>
+  fullNodes(parts).filter((full) => replicas.some(({ nodeId }) => nodeId === full));
 
 interface AvoidedNodesParts extends FullNodesParts {
   readonly controller: Pick<Controller, "state">;

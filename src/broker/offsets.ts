@@ -18,7 +18,7 @@ import type {
 } from "./broker.ts";
 import { readEnd, type Freshness, type PartitionBounds as LogBounds } from "../partition/append.ts";
 import type { KnownProducer } from "../partition/producers.ts";
-import { fullNodes, type FullNodesParts } from "./full-nodes.ts";
+import { fullAmong, type FullNodesParts } from "./full-nodes.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import { lags } from "./regions/regions.ts";
 import { verbs } from "./partition-verbs.ts";
@@ -132,18 +132,13 @@ export class Offsets {
     // A leader on this node would wait until it has a majority.
     const outcome = (await within(this.#parts.world, deleteMsMax, deleting)) ?? notDeletedInTime;
     if (outcome.ok || !withoutMajority.has(outcome.code)) return outcome;
-    const full = this.#fullNodesOf(log.logId).join(", ");
+    // A full replica that has missed records cannot store the deletion, which stands behind them in the log.
+    const full = fullAmong(this.#parts, this.#parts.assignments.of(log.logId)).join(", ");
     if (full === "") return outcome;
     const detail =
       `Cannot delete records of ${name}-${partition} yet: that needs a majority of its replicas, and the disk is full on node ${full}. ` +
       "Start the nodes that are down, make room on the full disk, or delete a whole topic";
     return refuse("storage_full", detail, { sideEffects: outcome.sideEffects });
-  }
-
-  /** A full replica that has missed records cannot store the deletion, which stands behind them in the log. */
-  #fullNodesOf(logId: string): readonly number[] {
-    const [{ assignments }, full] = [this.#parts, fullNodes(this.#parts)];
-    return assignments.of(logId).flatMap(({ nodeId }) => (full.includes(nodeId) ? nodeId : []));
   }
 }
 

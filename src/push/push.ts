@@ -6,8 +6,11 @@
 
 import { Buffer } from "node:buffer";
 import type { Caller } from "../authorize.ts";
+import { partitionOfKey, shareStateTopic } from "../broker/coordinators.ts";
+import { fullAmong } from "../broker/full-nodes.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { Fault, granted } from "../errors.ts";
+import { majorityOf } from "../majority.ts";
 import { Outbound } from "../outbound.ts";
 import { seal, unseal } from "../sealed-secrets.ts";
 import { callerFor, ownerFrom } from "../security/owners.ts";
@@ -176,7 +179,8 @@ export class Push {
             () => silent,
           );
     const denied = rightsFault(security, callerFor(security, owner), settings);
-    return { ...report, node, problem: denied ?? (state === "active" ? report.problem : null) };
+    const problem = state === "active" ? (report.problem ?? this.#noRoom(settings.group)) : null;
+    return { ...report, node, problem: denied ?? problem };
   }
 
   /** Of the active subscriptions that this node drives: for how long each has got nowhere. */
@@ -208,6 +212,17 @@ export class Push {
     if (graceMs > 0) await within(this.#parts.world, graceMs, closed);
     this.#closing.abort();
     this.#parts.outbound.close();
+  }
+
+  /** Its driver meets no fault: what follows a record that is not saved as done is not leased, and a lease just waits. */
+  #noRoom(group: string): string | null {
+    const { internals } = this.#parts.broker;
+    const topic = internals.topics.byName(shareStateTopic);
+    if (topic === null) return null;
+    const replicas = topic.state.assignments[partitionOfKey(topic, group)];
+    const full = fullAmong(internals, replicas);
+    if (replicas.length - full.length >= majorityOf(replicas.length)) return null;
+    return `Cannot save its progress: the disk of node ${full.join(" and ")} is full`;
   }
 
   #reportHere(name: string): Report {

@@ -1,4 +1,4 @@
-// Subscriptions whose node has a disk that has failed, so that it hears of no more changes.
+// Subscriptions whose node has a disk that has failed, so that it hears of no more changes, or is full.
 
 import { expect, spyOn, test } from "bun:test";
 import { anonymous, callerOf } from "../../src/authorize.ts";
@@ -27,6 +27,22 @@ function pushAt(cluster: BrokerCluster, nodeId: number): Push {
   });
 }
 
+function subscribe(push: Push, name: string) {
+  const settings = {
+    group: name,
+    topics: ["t"],
+    batch: { maxRecords: 1, lingerMs: 0 },
+    concurrency: 1,
+    retry: { attempts: null, minMs: 1, maxMs: 1 },
+    deadLetterTopic: null,
+    ordered: "partition",
+    timeoutMs: 1_000,
+  } as const;
+  const [url, caller] = [`http://127.0.0.1/${name}`, callerOf(anonymous, "")];
+  const wanted = { name, url, settings, from: undefined, secret: undefined, caller };
+  return push.put(wanted, () => undefined);
+}
+
 test("a node that its disk keeps behind leaves its subscriptions to the others", async () => {
   await loadShares();
   const cluster = await BrokerCluster.of(3);
@@ -45,21 +61,38 @@ test("a node that its disk keeps behind leaves its subscriptions to the others",
 
   // For "b", node 2 ranks first.
   const names = ["a", "b"];
-  for (const name of names) {
-    const settings = {
-      group: name,
-      topics: ["t"],
-      batch: { maxRecords: 1, lingerMs: 0 },
-      concurrency: 1,
-      retry: { attempts: null, minMs: 1, maxMs: 1 },
-      deadLetterTopic: null,
-      ordered: "none",
-      timeoutMs: 1_000,
-    } as const;
-    const [url, caller] = [`http://127.0.0.1/${name}`, callerOf(anonymous, "")];
-    const wanted = { name, url, settings, from: undefined, secret: undefined, caller };
-    await cluster.until(push.put(wanted, () => undefined));
-  }
+  for (const name of names) await cluster.until(subscribe(push, name));
   await world.run(10_000);
   expect([...served].sort()).toEqual(names);
 }, 30_000);
+
+test("one that stands still for a full disk says so", async () => {
+  await loadShares();
+  const cluster = await BrokerCluster.of(1);
+  Object.assign(cluster.journal, { freeBytesMin: 1_000_000 });
+  const node = cluster.node(1);
+  node.crash();
+  await cluster.until(node.start());
+  const answer = Promise.withResolvers<void>();
+  using send = spyOn(Outbound.prototype, "send").mockImplementation(async () => {
+    await answer.promise;
+    return { status: 204, headers: {}, text: "" };
+  });
+  const push = pushAt(cluster, 1);
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t" })));
+  must(await cluster.until(cluster.append(1, "t", ["a", "b"])));
+  const { subscription } = await cluster.until(subscribe(push, "b"));
+  await cluster.eventually("a request", () => send.mock.calls.length === 1);
+
+  const { disk } = node.store;
+  disk.capacityBytes = disk.usedBytes() + 900_000;
+  await cluster.eventually("full", () => node.journal.healthState === "full");
+  answer.resolve();
+  await cluster.world.run(3_000);
+  expect(send).toHaveBeenCalledTimes(1);
+  expect((await push.report(subscription)).problem).toContain("the disk of node 1 is full");
+
+  disk.capacityBytes = Number.MAX_SAFE_INTEGER;
+  await cluster.eventually("the next record", () => send.mock.calls.length > 1);
+  expect((await push.report(subscription)).problem).toBeNull();
+});
