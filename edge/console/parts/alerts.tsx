@@ -30,7 +30,10 @@ export function AlertBanner({ section }: { readonly section: string }) {
   const path = may("describe", "cluster") ? v1(["alerts"]) : null;
   const { value } = useAnswer<{ readonly items: readonly Alert[] }>(path, 5_000);
   useEffect(() => void (alerts.value = value?.items ?? []), [value]);
-  const [first, ...others] = alerts.value.filter(({ state }) => state === "firing");
+  const firing = alerts.value.filter(({ state }) => state === "firing");
+  // Pending too: it is why the page below does not load.
+  const lost = alerts.value.filter(({ name }) => name === "MajorityLost");
+  const [first, ...others] = new Set([...lost, ...firing]);
   if (first === undefined || section === "cluster") return null;
   return (
     <p class={`banner ${first.severity}-alert`} role="status">

@@ -48,6 +48,19 @@ test("a page whose node dies says so, offers the others, and goes on without a g
   await tab.sees(".facts", /no controller.*1 without a leader/);
 });
 
+test("a lost majority is told on every page before its alert fires", async () => {
+  await using cluster = await startCluster({ nodes: 1 });
+  await using tab = await visit(cluster, "groups");
+  const items = [
+    { name: "ConsumerBehind", severity: "ticket", state: "firing", summary: "Behind" },
+    { name: "DiskFull", severity: "page", state: "pending", summary: "Full" },
+    { name: "MajorityLost", severity: "page", state: "pending", summary: "No majority" },
+  ];
+  await tab.page.route("**/v1/alerts", (route) => route.fulfill({ json: { items } }));
+  await tab.page.reload();
+  await tab.sees(".banner", "No majority. And 1 more alert.");
+});
+
 test("a page at a removed node says so, also if it is opened only then", async () => {
   await using cluster = await startCluster();
   await using tab = await visit(cluster.node(3), "topics");
