@@ -157,7 +157,7 @@ function startAtCursor(request: StartRequest, text: string): Start | Refusal {
 function startAtOffset({ view, partitions }: StartRequest, offset: number): Start | Refusal {
   const all = partitions.length === 0;
   if ((all ? view.partitions : partitions.length) !== 1)
-    return refuse("invalid_request", "offset is for one partition; use cursor for several", {
+    return refuse("invalid_request", "offset is for one partition: name one by partition=N", {
       members: { parameter: "offset" },
     });
   return { ok: true, all, positions: [{ partition: all ? 0 : partitions[0], offset }] };

@@ -158,6 +158,11 @@ describe("NDJSON out", () => {
     }
   });
 
+  test("an offset without its partition is told what it lacks", async () => {
+    const answer = await node.send("GET /v1/topics/t/records?offset=1");
+    expect(await answer.text()).toContain("partition=N");
+  });
+
   test("HEAD opens no stream", async () => {
     const head = await node.send("HEAD /v1/topics/t/records", { headers: accept });
     expect([head.status, head.body]).toEqual([200, null]);
