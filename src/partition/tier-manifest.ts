@@ -55,7 +55,7 @@ export type ManifestChange =
   | { readonly kind: "open"; readonly offset: number; readonly upload: Upload }
   /** `follows`: it is not the first of its manifest. Since level 4. */
   | { readonly kind: "add"; readonly object: TierObject; readonly follows?: boolean }
-  /** The same records in another bucket. */
+  /** The same records in another bucket, or a placeholder with a better time. */
   | { readonly kind: "move"; readonly object: TierObject }
   | { readonly kind: "trim"; readonly offset: number }
   | { readonly kind: "clear" };
@@ -108,7 +108,8 @@ export function followLocalStart(manifest: Manifest | null, offset: number): Man
   return trimmed(manifest, offset);
 }
 
-/** The same for a local start that says it deletes nothing. Beyond the objects it shows that the entries which named more are lost. */
+/** The same for a local start that says it deletes nothing. Beyond the objects it shows that the entries which named more are lost,
+ *  or that those records were damaged. */
 export function followEviction(
   before: Manifest | null,
   { offset, keptFrom, time }: Readonly<Record<"offset" | "keptFrom" | "time", number>>,
@@ -127,7 +128,7 @@ export function followEviction(
   return added(manifest, { object });
 }
 
-/** It stands for evicted records whose objects are not known. No bucket has it, and it expires as if they were written at their eviction. */
+/** It stands for evicted records that have no object, or none that is known. No bucket has it, and its time is at first that of their eviction. */
 export const isLost = ({ name }: TierObject): boolean => name.startsWith(lostPrefix);
 
 /** The offset behind the last object; null: there is none. */

@@ -15,12 +15,14 @@ import { Fault, faultOf, granted, isDamaged } from "../errors.ts";
 import type { Journal, LogStart } from "../journal/journal.ts";
 import type { Levels } from "../levels.ts";
 import type { Keep, Partition } from "../partition/partition.ts";
+import { isAlone } from "../partition/partition-machine.ts";
 import { portionsWithin } from "../portions.ts";
 import { logIndex } from "../quantities.ts";
 import {
   baseOffsetAt,
   batchHeaderBytes,
   eachBatch,
+  maxTimestampAt,
   nextOffsetAt,
 } from "../records/batch-layout.ts";
 import type { World } from "../world.ts";
@@ -48,7 +50,7 @@ export interface TieringParts {
   readonly buckets: Buckets;
   readonly objectBytes: number;
   readonly blockBytes: number;
-  /** Hears of objects that a sweep has kept. */
+  /** Hears of objects that a sweep has kept, and of damage that has left the disk. */
   readonly onFault: (fault: Fault) => void;
 }
 
@@ -136,12 +138,16 @@ export class PartitionTiering {
     await this.#commit({ kind: "move", object: { ...misplaced, ...object } });
   }
 
-  /** Where the disks may start without what is tiered and need not stay; null: where they do. */
+  /** Where the disks may start without what is tiered and need not stay; null: where they do. Damage at which the uploads stand
+   *  goes too when its time has come, and no sooner: until then its file may be put back. */
   async evictionPoint(keep: Keep): Promise<LogStart | null> {
     const { replica } = this.#partition;
     const end = this.#nextOffset;
-    if (end <= replica.logStart.offset) return null;
-    const start = await this.#localStart(keep, end);
+    const behind = this.#hasLastingDamage ? await this.#behindDamage(end, keep) : null;
+    if (behind === null && end <= replica.logStart.offset) return null;
+    const start = await this.#localStart(keep, behind?.offset ?? end);
+    if (behind !== null && (behind.isOld || (start?.offset ?? 0) > end))
+      return await this.#partition.localStartAt(behind.offset);
     if (start === null || start.offset > end) return null;
     return start.offset > replica.logStart.offset ? start : null;
   }
@@ -161,7 +167,9 @@ export class PartitionTiering {
     this.#checkTerm();
     const keptFrom = this.#partition.bounds().logStartOffset;
     const mark = this.#marks && { keptFrom };
+    const passesDamage = start.offset > this.#nextOffset;
     granted(await replica.advanceLogStart({ ...start, ...mark }));
+    if (passesDamage) await this.#noteLoss();
     return start !== point;
   }
 
@@ -246,6 +254,9 @@ export class PartitionTiering {
     while (at + batchHeaderBytes <= batches.length) {
       const offset = Math.max(baseOffsetAt(batches, at), logStartOffset);
       const read = await this.#partition.fetch({ offset, maxBytes, isolation: "committed" });
+      // Only these two say that the log lacks it. After any other, the next round asks again.
+      if (!read.ok && read.code !== "storage_damaged" && read.code !== "offset_out_of_range")
+        throw faultOf(read);
       const page = Buffer.concat(read.ok ? read.batches : []).subarray(0, batches.length - at);
       if (read.ok) read.release();
       this.#checkTerm();
@@ -258,6 +269,13 @@ export class PartitionTiering {
   /** Evictions, and objects that follow others, say so. */
   get #marks(): boolean {
     return this.#parts.host.levels.writes("marked evictions", 4);
+  }
+
+  /** No other replica can mend it, and an eviction would leave a placeholder for it. */
+  get #hasLastingDamage(): boolean {
+    const { replica } = this.#partition;
+    const { damage } = this.#parts.journal.state(replica.number);
+    return damage.length > 0 && isAlone(replica) && this.#marks;
   }
 
   get #objects(): readonly TierObject[] {
@@ -297,6 +315,37 @@ export class PartitionTiering {
     return isFurther ? await partition.localStartAt(old.nextOffset) : start;
   }
 
+  /** Where the log goes on behind damage at that offset; null: there is none, or a transaction is open in it. It is as old as the
+   *  batch behind it, and old if that is further ahead than it would be kept. */
+  async #behindDamage(first: number, { timestampMin }: Keep) {
+    for (let offset = first; offset <= this.#partition.bounds().lastStableOffset;) {
+      const read = await this.#partition.fetch({ offset, maxBytes: 1, isolation: "uncommitted" });
+      if (read.ok) {
+        const now = this.#parts.host.clock.now();
+        const ageMs = read.batches.length === 0 ? 0 : now - maxTimestampAt(read.batches[0], 0);
+        read.release();
+        const isOld = Math.abs(ageMs) > now - (timestampMin ?? -Infinity);
+        return offset > first ? { offset, isOld } : null;
+      }
+      const next = read.code === "storage_damaged" ? Number(read.members?.["nextOffset"]) : 0;
+      if (!(next > offset)) break;
+      offset = next;
+    }
+    return null;
+  }
+
+  /** Its placeholder gets the time of the record behind it: every search for a time up to the eviction would fail there. */
+  async #noteLoss(): Promise<void> {
+    const lost = this.#objects.at(-1);
+    if (lost === undefined || !isLost(lost)) return;
+    const { firstOffset, nextOffset: offset } = lost;
+    const detail = `Cannot upload offsets ${firstOffset} to ${offset - 1} of ${this.logId}: they were damaged, and have now left the disk. Uploads go on behind them`;
+    this.#parts.onFault(new Fault("storage_damaged", detail));
+    const { timestamp = -1 } = granted(await this.#partition.findRecord({ offset })) ?? {};
+    if (timestamp >= 0)
+      await this.#commit({ kind: "move", object: { ...lost, maxTimestamp: timestamp } });
+  }
+
   /** Not where the disk's copy is damaged: every step would fail there, and only an eviction ends that damage. */
   async #firstStartAmong(objects: readonly TierObject[]): Promise<LogStart | null> {
     for (const { firstOffset } of objects)
@@ -308,16 +357,16 @@ export class PartitionTiering {
     return null;
   }
 
-  /** Copies of an object's worth of batches, in blocks. A committed read, so no open transaction is tiered. */
+  /** Copies of an object's worth of batches, in blocks, up to damage. A committed read, so no open transaction is tiered. */
   async #readLocal(firstOffset: number): Promise<Uint8Array[]> {
     const { objectBytes, blockBytes: maxBytes } = this.#parts;
     const pages: Uint8Array[] = [];
     const end = this.#partition.replica.highWatermark;
     for (let offset = firstOffset, bytes = 0; offset < end && bytes < objectBytes;) {
       this.#checkTerm();
-      const read = granted(
-        await this.#partition.fetch({ offset, maxBytes, isolation: "committed" }),
-      );
+      const found = await this.#partition.fetch({ offset, maxBytes, isolation: "committed" });
+      if (!found.ok && found.code === "storage_damaged" && pages.length > 0) break;
+      const read = granted(found);
       const page = Buffer.concat(read.batches);
       if (page.length > 0) offset = nextOffsetAt(read.batches.at(-1)!, 0);
       read.release();

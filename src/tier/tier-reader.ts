@@ -103,6 +103,7 @@ export class TierReader {
 }
 
 function lostRecords(logId: string, { firstOffset, nextOffset }: TierObject): Fault {
-  const detail = `Cannot read offsets ${firstOffset} to ${nextOffset - 1} of ${logId}: the entries that named their objects are lost. Copy those out of the bucket, then delete the records before ${nextOffset}`;
-  return new Fault("storage_damaged", detail, { members: { log: logId, offset: firstOffset } });
+  const detail = `Cannot read offsets ${firstOffset} to ${nextOffset - 1} of ${logId}: they were damaged before their upload, or the entries that named their objects are lost. Go on from offset ${nextOffset}. Copy such objects out of the bucket before you delete these records`;
+  const members = { log: logId, offset: firstOffset, nextOffset };
+  return new Fault("storage_damaged", detail, { members });
 }

@@ -2,10 +2,11 @@
 
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { visibleBatches } from "../../src/broker/visible-batches.ts";
-import { granted } from "../../src/errors.ts";
+import { granted, refuse } from "../../src/errors.ts";
 import { entryKinds } from "../../src/journal/journal.ts";
 import { Levels } from "../../src/levels.ts";
 import { healthSamples } from "../../src/monitoring/node-samples.ts";
+import { Partition } from "../../src/partition/partition.ts";
 import { valuesIn } from "../broker/batches.ts";
 import { at, fetchOf } from "../broker/requests.ts";
 import { beginTransaction } from "../mirror/sites.ts";
@@ -58,7 +59,7 @@ test("an object outlives the loss of its entry, if the disk has let go of its re
   expect(site.await(site.read(site.broker, 24))).toMatchObject({ code: "storage_damaged" });
   site.restartAll();
   site.run(3_000);
-  expect([...site.eu.objects.keys()].slice(-2)).toEqual(last);
+  expect([...site.eu.objects.keys()]).toEqual(expect.arrayContaining(last));
   expect(site.faults.join()).toContain("may hold the last copy");
   site.await(site.deleteBefore(site.broker, 28));
   site.until("it goes with its records", () => !site.eu.objects.has(last[0]));
@@ -96,6 +97,22 @@ test("an object whose records the log has too goes, but not while cleanup is hel
   expect(site.broker.warnings().join()).toContain("tiering delete nothing");
   expect(site.eu.objects.has(key)).toBe(true);
   site.restartAll();
+  site.until("it goes", () => !site.eu.objects.has(key));
+});
+
+test("a read that fails on the disk does not make an object a last copy", () => {
+  using site = uploaded();
+  const [key] = site.eu.objects.keys();
+  loseLastChange(site);
+  site.alter({ "remote.log.copy.disable": "true" });
+  using failing = spyOn(Partition.prototype, "fetch").mockReturnValue(
+    refuse("storage_failed", "i/o error"),
+  );
+  site.restartAll();
+  site.run(3_000);
+  expect(site.faults.join()).not.toContain("last copy");
+  expect(site.eu.objects.has(key)).toBe(true);
+  failing.mockRestore();
   site.until("it goes", () => !site.eu.objects.has(key));
 });
 
