@@ -113,7 +113,7 @@ async function shareCoordinator(parts: MachineParts): Promise<RecordMachine> {
 
 export interface CoordinatorsParts {
   readonly world: World;
-  readonly cluster: Pick<ClusterView, "beyondCut">;
+  readonly cluster: Pick<ClusterView, "beyondCut" | "isInMinority" | "nodes">;
   readonly topics: Topics;
   readonly admin: TopicAdmin;
   readonly shutdown: Shutdown;
@@ -238,7 +238,7 @@ export async function askCoordinator(
 type Listed = Extract<AnswerOf<"listGroups">, { readonly ok: true }>;
 
 async function listAll<T>(
-  { topics }: CoordinatorsParts,
+  { topics, cluster }: CoordinatorsParts,
   { where, query }: Parameters<GroupVerbs["list"]>[0],
   pick: (listed: Listed) => readonly T[],
 ): Promise<readonly T[] | Refusal> {
@@ -251,7 +251,7 @@ async function listAll<T>(
     // Mirrors and backups rely on the full list. Metrics must not wait at a node that is cut off.
     ...(whole ? { query: whole } : { confirms: where === "anywhere" }),
   };
-  const told = await askEveryCoordinator<Listed>(topic, request, where);
+  const told = await askEveryCoordinator<Listed>(topic, request, scopeAt(cluster, where));
   return "ok" in told ? told : told.flatMap(pick);
 }
 
@@ -269,6 +269,12 @@ async function withShareGroups(topics: Topics, query: GroupQuery): Promise<Group
     .flatMap(({ groupIds }) => groupIds)
     .filter((id) => id > query.after && id.startsWith(query.prefix));
   return { ...query, shareGroupIds: shareGroupIds.sort() };
+}
+
+/** A minority's Metadata names every node, so the others answer for what it cannot see. Not where it is alone: so may all be. */
+export function scopeAt(cluster: CoordinatorsParts["cluster"], scope: Scope): Scope {
+  if (scope !== "here" || !cluster.isInMinority()) return scope;
+  return cluster.nodes().filter(({ state }) => state === "up").length > 1 ? "own" : scope;
 }
 
 /** A question for each partition of an internal topic, or for those that this node leads. */
@@ -289,8 +295,10 @@ export async function askEveryCoordinator<Answer extends { readonly ok: true }>(
         await log.finder.find(findMs, { skipsOffline: true });
       const one = await askCoordinator(log, { request, changesNothing: true }, where);
       if (one.ok || where !== "here" || one.code !== "not_leader_or_follower") return one;
-      if (scope === "own" || log.finder.checkReach() || log.finder.offline() !== null) return null;
+      if (scope === "own" || log.finder.checkReach()) return null;
       // Every node that Metadata names would leave it to another, and the client would take their lists for complete.
+      const offline = log.finder.offline();
+      if (offline !== null) return refuse("coordinator_not_available", offline.detail);
       return refuse("coordinator_load_in_progress", "A coordinator is being elected, or not heard");
     }),
   );

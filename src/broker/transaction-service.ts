@@ -27,6 +27,7 @@ import {
   logOf,
   offsetsTopic,
   partitionOfKey,
+  scopeAt,
   transactionsTopic,
   votersBeyondCut,
   type CoordinatorsParts,
@@ -141,7 +142,7 @@ async function list(
   const told = await askEveryCoordinator<Page>(
     parts.topics.byName(transactionsTopic),
     first,
-    where,
+    scopeAt(parts.cluster, where),
   );
   if ("ok" in told) return told;
   const pages = [...told];

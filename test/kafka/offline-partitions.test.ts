@@ -253,7 +253,25 @@ test("a list does not pass over a coordinator whose election is slow", async () 
   expect(await list()).toMatchObject({ code: "coordinator_load_in_progress" });
   for (const nodeId of [2, 3]) cluster.node(nodeId).crash();
   await world.run(10_000);
-  expect(await list()).toEqual([]);
+  expect(await list()).toMatchObject({ code: "coordinator_not_available" });
+}, 30_000);
+
+test("lists fail beside offline coordinators, but a minority leaves that to the others", async () => {
+  const cluster = await BrokerCluster.of(4);
+  const broker = cluster.broker(4) as LocalBroker;
+  must(await cluster.until(broker.topics.create({ name: "u", replicas: [[1, 2, 3]] })));
+  const { topics } = broker.internals;
+  // Nobody gets as far as a coordinator, so any topic will do.
+  spyOn(topics, "byName").mockReturnValue(topics.byName("u"));
+  const listsAfterCut = async (...nodeIds: number[]) => {
+    for (const nodeId of nodeIds) cluster.network.cut(4, nodeId);
+    await cluster.world.run(10_000);
+    const lists = [broker.groups.list({ where: "here" }), broker.transactions.list("here")];
+    return await cluster.until(Promise.all(lists));
+  };
+  expect(await listsAfterCut(1, 2)).toEqual([[], []]);
+  const offline = { code: "coordinator_not_available" };
+  expect(await listsAfterCut(3)).toMatchObject([offline, offline]);
 }, 30_000);
 
 test("a list does not pass over a coordinator beyond a broken link, which Metadata leaves out", async () => {
