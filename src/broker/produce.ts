@@ -53,6 +53,8 @@ export class Producing {
   /** Of batches that had to wait, in this turn of the event loop. */
   #lateChecks = 0;
   #idle: (() => void)[] = [];
+  /** Of batches that wait here behind their request's answer: the doors count them no longer, and their logs not yet. */
+  #overdueBytes = 0;
   readonly counters = { requests: 0, batches: 0, bytes: 0, refused: 0 };
   /** From a request to its answer. */
   readonly durations = new Durations();
@@ -72,12 +74,16 @@ export class Producing {
       const pending = new PendingProduce(request, (ended) => {
         this.#timeouts.end(timeout);
         this.#underWay -= 1;
+        this.#overdueBytes += ended.heldBytes;
         answer(this.#produced(ended, began));
         if (this.#underWay === 0) for (const wake of this.#idle.splice(0)) wake();
       });
       const verifying = verifyProduce(this.#parts, request);
-      if (verifying !== null) this.#holdUntil(verifying, pending);
-      for (let at = 0; at < request.appends.length; at += 1) this.#appendOne(pending, at);
+      const hasRoom = this.#hasRoom(request, verifying);
+      if (verifying !== null && hasRoom) this.#holdUntil(verifying, pending);
+      for (let at = 0; at < request.appends.length; at += 1)
+        if (hasRoom) this.#appendOne(pending, at);
+        else pending.settle(at, tooManyOverdue);
       if (pending.left === 0) return answer(this.#produced(pending, began));
       pending.isWaitedFor = true;
       this.#underWay += 1;
@@ -89,6 +95,14 @@ export class Producing {
   idle(): Promise<void> {
     if (this.#underWay === 0) return Promise.resolve();
     return new Promise((resolve) => void this.#idle.push(resolve));
+  }
+
+  /** The first of a sender gets room that the crowd behind a stuck one cannot take. */
+  #hasRoom(request: ProduceRequest, verifying: object | null): boolean {
+    const bytesMax = limits.journalQueueBytesMax;
+    if (this.#overdueBytes < bytesMax) return true;
+    if (this.#lines.has(request.sender ?? request)) return false;
+    return verifying === null || this.#overdueBytes < 2 * bytesMax;
   }
 
   /** The request's batches, and those that its sender sends behind them, wait for the coordinator's answer. */
@@ -115,7 +129,11 @@ export class Producing {
     if (!(checked instanceof Promise)) return this.#submit(pending, at, checked);
     // Its request may be over before.
     append.batch.retain();
+    const { length } = append.batch.bytes;
+    pending.heldBytes += length;
     const end = (batch: Slice | Refusal): void => {
+      pending.heldBytes -= length;
+      if (pending.isEnded) this.#overdueBytes -= length;
       this.#submit(pending, at, batch);
       append.batch.release();
       if (this.#lines.get(sender) === line) this.#lines.delete(sender);
@@ -284,8 +302,10 @@ class PendingProduce implements Expiring {
   isWaitedFor = false;
   /** What its transaction's coordinator has said; null: it was not asked. */
   verified: Verified | Refusal | null = null;
+  /** Of its batches that have not been handed to their logs yet. */
+  heldBytes = 0;
+  isEnded = false;
   readonly #onEnd: (pending: PendingProduce) => void;
-  #ended = false;
 
   /** `onEnd` is called once, if it is waited for. */
   constructor(request: ProduceRequest, onEnd: (pending: PendingProduce) => void) {
@@ -295,14 +315,14 @@ class PendingProduce implements Expiring {
   }
 
   settle(at: number, outcome: AppendOutcome): void {
-    if (this.#ended) return;
+    if (this.isEnded) return;
     this.outcomes[at] = outcome;
     this.left -= 1;
     if (this.left === 0 && this.isWaitedFor) this.expire();
   }
 
   expire(): void {
-    this.#ended = true;
+    this.isEnded = true;
     this.#onEnd(this);
   }
 }
@@ -332,6 +352,11 @@ function withinRules(bytes: Uint8Array, { settings: rules }: Topic, now: number)
 const noTransaction = refuse(
   "invalid_txn_state",
   "Cannot append a transactional batch without a transactional id",
+);
+
+const tooManyOverdue = refuse(
+  "overloaded",
+  "Cannot append: too many batches that have timed out still wait for a coordinator or a check",
 );
 
 export function ownRecords(name: string): Refusal {

@@ -9,10 +9,10 @@ import { isMirrored } from "../cluster/topic-owner.ts";
 import { codes, refuse, type Refusal } from "../errors.ts";
 import { unconfirmed, type Verification } from "../partition/transaction-rules.ts";
 import { inspectBatch } from "../records/batch-layout.ts";
-import type { PartitionAppend, ProduceRequest } from "./broker.ts";
+import type { ProduceRequest } from "./broker.ts";
 import type { PartitionLog } from "./partition-log.ts";
 import type { Topics } from "./topics.ts";
-import type { Producer, TransactionVerbs } from "./transactions.ts";
+import type { Producer, TopicPartition, TransactionVerbs } from "./transactions.ts";
 
 export interface Verified {
   readonly ok: true;
@@ -28,7 +28,7 @@ export function verifyProduce(
 ): Promise<Verified | Refusal> | null {
   if (transaction === undefined) return null;
   const { transactionalId, version, serial } = transaction;
-  const unverified = new Map<PartitionLog, PartitionAppend>();
+  const unverified = new Map<PartitionLog, TopicPartition>();
   let producer: Producer | null = null;
   for (const append of appends) {
     const header = inspectBatch(append.batch.bytes);
@@ -42,7 +42,7 @@ export function verifyProduce(
       return Promise.resolve(twoProducers);
     const isOpen = log.here?.isInTransaction(producerId, producerEpoch) === true;
     if (!isOpen || !transactions.isKnownOwner(transactionalId, producerId))
-      unverified.set(log, append);
+      unverified.set(log, { topic: append.topic, partition: append.partition });
   }
   if (producer === null || unverified.size === 0) return null;
   const asked = { partitions: [...unverified.values()], verifyOnly: version === 1 };
