@@ -5,6 +5,7 @@
 
 import type { Decision, Machine, Moment, Ticket } from "../coordinator/machine.ts";
 import { refuse } from "../errors.ts";
+import { RecencyMap } from "../recency-map.ts";
 import { deleteGroup, deleteOffsets, describeGroup, listGroups } from "./administration.ts";
 import { countUsage, nameFault, noPlaceFor } from "./bounds.ts";
 import { ClassicGroup } from "./classic/classic-group.ts";
@@ -99,6 +100,7 @@ export function groupMachine(given: {
       const memory: GroupMemory = {
         classic: new Map(),
         commits: new CommitHistory(room, usage),
+        places: new RecencyMap(),
         seen: new Map(),
         deferred: new Set(),
         misplaced: new Set(),

@@ -24,11 +24,15 @@ type Commit = RequestOf<"commitOffsets">;
 const repeatMsMax = 3_600_000;
 /** Of metadata: room for a timestamp or a member's id, which some clients put there. */
 const shortCharsMax = 128;
+/** Senders whose order of commits a coordinator remembers. */
+const placesMax = 1_000;
+const overtaken = refuse("precondition_failed", "Cannot commit: a later commit has come first");
 
 export function commitOffsets(turn: Turn, request: Commit): AnswerOf<"commitOffsets"> {
   const refusal =
     refusalOf(turn, request) ?? noRoomFor(turn, growthOf(turn, request), kindOf(request));
   if (refusal !== null) return refusal;
+  if (!takesPlace(turn, request)) return overtaken;
   turn.memory.commits.keep(request.groupId, presentOf(turn, request.groupId));
   const { groupId, transaction } = request;
   const isPending = pendingOf(turn.states, groupId);
@@ -56,6 +60,15 @@ export function commitOffsets(turn: Turn, request: Commit): AnswerOf<"commitOffs
   if (transaction !== undefined) turn.writeIn(transaction, records);
   else if (records.length > 0) turn.write(records);
   return { ok: true, topics };
+}
+
+/** False: it was held up on its way, and would undo a later one. */
+function takesPlace({ memory: { places } }: Turn, { order }: Commit): boolean {
+  if (order === undefined) return true;
+  if (order.place < (places.get(order.of) ?? 0)) return !order.yields;
+  places.renew(order.of, order.place);
+  places.keepNewest(placesMax);
+  return true;
 }
 
 /** -1: the node's retention is enough. */

@@ -271,6 +271,9 @@ interface Exchanges {
       readonly retentionMs?: number;
       /** They count when it commits. Who names no member may commit so, whoever is in the group. */
       readonly transaction?: VerifiedProducer;
+      /** Its place among the commits of one sender. One that `yields` is refused with precondition_failed where this leader has
+       *  taken a later one. Older versions ignore it. */
+      readonly order?: { readonly of: string; readonly place: number; readonly yields: boolean };
     };
     answer: { readonly topics: readonly OfTopic<PartitionOutcome>[] };
   };

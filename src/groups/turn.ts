@@ -5,6 +5,7 @@
 import type { Decision, Moment, States, Ticket, VerifiedProducer } from "../coordinator/machine.ts";
 import type { Refusal } from "../errors.ts";
 import type { NodeRoom, Usage } from "../coordinator/node-room.ts";
+import type { RecencyMap } from "../recency-map.ts";
 import { ClassicGroup } from "./classic/classic-group.ts";
 import type { CommitHistory } from "./commit-history.ts";
 import type { RegionsOf } from "./consumer/assignors.ts";
@@ -23,6 +24,8 @@ export interface GroupMemory {
   readonly usage: Usage;
   readonly room: NodeRoom;
   readonly commits: CommitHistory;
+  /** The highest place in each sender's order of commits. */
+  readonly places: RecencyMap<string, number>;
   /** Topics.version that each consumer group has taken into account. */
   readonly seen: Map<string, number>;
   /** Consumer groups whose next target waits for its deadline. */

@@ -113,6 +113,29 @@ test("a stalled auto commit brings no record again, and undoes no later seek", a
   expect(await next.values("timeout=0")).toEqual([1, 2]);
 }, 30_000);
 
+test.each([
+  ["positions", "seek"],
+  ["offsets", "commit"],
+])("an auto commit that got no answer lands behind no POST /%s", async (path, topic) => {
+  await produce(topic, 1, 2, 3);
+  const place = { topic, partition: 0 };
+  const own = await instance(topic);
+  await own.ask("POST /assignments", { partitions: [place] });
+  const real = broker.groups.ask.bind(broker.groups);
+  let land = (): unknown => null;
+  spyOn(broker.groups, "ask").mockImplementationOnce((...args) => {
+    land = () => real(...args);
+    return Promise.resolve(refuse("request_timed_out", "No answer", { sideEffects: "unknown" }));
+  });
+  await own.ask("POST /positions", { offsets: [{ ...place, offset: 3 }] });
+  await own.ask(`POST /${path}`, { offsets: [{ ...place, offset: 0 }] });
+  const committed = async () => (await own.ask("GET /offsets")).body["offsets"];
+  const before = await committed();
+  await land();
+  expect(before).toMatchObject([{ offset: path === "offsets" ? 1 : 0 }]);
+  expect(await committed()).toEqual(before);
+});
+
 test("a seek whose caller leaves while it waits for an auto commit is not made later", async () => {
   await produce("left", 1, 2);
   const own = await instance("left");

@@ -18,6 +18,7 @@ import { forCaller } from "../../leaving.ts";
 import type { RouteContext } from "../../route-context.ts";
 import {
   instanceLimits,
+  placeOf,
   type Instance,
   type InstanceName,
   type Instances,
@@ -55,6 +56,8 @@ export class Consumer {
   /** About its group. */
   readonly http: RouteContext;
   readonly #name: InstanceName;
+  /** Of the revision that this request has read or written last. It orders the instance's commits. */
+  #place: number | null = null;
 
   constructor(http: RouteContext, api: InstanceName["api"], name: string) {
     const { nameCharsMax } = instanceLimits;
@@ -82,6 +85,7 @@ export class Consumer {
     for (;;) {
       const found = await instances.find(this.#name);
       if (found === undefined) return undefined;
+      this.#place = placeOf(found);
       if (!found.isHandingOut) return await instances.keepAlive(found).then(() => found);
       if (found.revision !== awaited.revision)
         awaited = { revision: found.revision, since: world.monotonic() };
@@ -105,7 +109,10 @@ export class Consumer {
 
   /** undefined: another request has changed it meanwhile, and nothing was written. */
   async replace(before: StoredInstance, changes: Partial<Instance>) {
-    return await (await instancesOf(this.http)).put({ ...before, ...changes }, before.revision);
+    const instances = await instancesOf(this.http);
+    const after = await instances.put({ ...before, ...changes }, before.revision);
+    if (after !== undefined) this.#place = placeOf(after);
+    return after;
   }
 
   /** replace() or move(). `decide` is called again if another request came first. */
@@ -117,8 +124,12 @@ export class Consumer {
     }
   }
 
-  /** Of a member in its epoch. Anybody else may commit while the group has no members. */
-  async commit({ epoch }: Standing, offsets: readonly PlacedOffset[]): Promise<void> {
+  /** Of a member in its epoch. Anybody else may commit while the group has no members. One that `yields` fails behind a later one. */
+  async commit(
+    { epoch }: Standing,
+    offsets: readonly PlacedOffset[],
+    { yields = false } = {},
+  ): Promise<void> {
     if (offsets.length === 0) return;
     const { http } = this;
     const topics = byTopic(offsets, ({ partition, offset, metadata = "" }) => {
@@ -127,8 +138,10 @@ export class Consumer {
     granted(http.forbiddenTopics("read", new Set(topics.map(({ topic }) => topic))));
     const who = { memberId: epoch > 0 ? this.#memberId : "", generation: epoch > 0 ? epoch : -1 };
     const request = { groupId: http.group, ...who, instanceId: null, knowsEpochs: true, topics };
+    const place = this.#place;
+    const order = place !== null && { order: { of: this.#digest, place, yields } };
     const answer = await forCaller(http, () =>
-      askGroup(http, { kind: "commitOffsets", ...request }),
+      askGroup(http, { kind: "commitOffsets", ...request, ...order }),
     );
     if (!answer.ok && epoch > 0 && fenced(answer, []) !== answer) {
       const detail = `Cannot commit: the instance has lost partitions to others (${answer.detail}); read on`;
@@ -139,9 +152,9 @@ export class Consumer {
   }
 
   /** All that it has read. */
-  async commitPositions(standing: Standing): Promise<void> {
+  async commitPositions(standing: Standing, how = { yields: false }): Promise<void> {
     const offsets = standing.held.map((one) => ({ ...one, offset: one.next }));
-    await this.commit(standing, offsets);
+    await this.commit(standing, offsets, how);
   }
 
   /** replace() for new positions, with their auto commit. */
@@ -165,7 +178,8 @@ export class Consumer {
 
   /** As with Kafka's consumer nobody hears of a failure: the next commit covers these positions too. */
   async #commitIfAuto({ settings }: Instance, standing: Standing): Promise<void> {
-    if (settings.autoCommit) await this.commitPositions(standing).catch(refusalOf);
+    if (settings.autoCommit)
+      await this.commitPositions(standing, { yields: true }).catch(refusalOf);
   }
 
   /** Its partitions go to the others at once. */
@@ -227,8 +241,11 @@ export class Consumer {
   }
 
   get #memberId(): string {
-    const digest = hash("sha256", JSON.stringify(this.#name)).slice(0, 16);
-    return `${this.#name.name.toWellFormed()}-${digest}`;
+    return `${this.#name.name.toWellFormed()}-${this.#digest}`;
+  }
+
+  get #digest(): string {
+    return hash("sha256", JSON.stringify(this.#name)).slice(0, 16);
   }
 
   async #close(instance: Instance): Promise<void> {

@@ -60,13 +60,17 @@ export interface Instance extends InstanceName {
 }
 
 export interface StoredInstance extends Instance {
+  /** See placeOf(). */
   readonly revision: string;
   /** Ms since the epoch. */
   readonly expiresAt: number;
 }
 
-/** What the instance is to be; null: gone; undefined: it stays as it is. May throw a Fault. */
-type Decide = (current: StoredInstance | undefined) => StoredInstance | null | undefined;
+/** What the instance is to be; null: gone; undefined: it stays as it is. `offset`: the topic's end. May throw a Fault. */
+type Decide = (
+  current: StoredInstance | undefined,
+  offset: number,
+) => StoredInstance | null | undefined;
 
 interface Change {
   readonly key: string;
@@ -126,9 +130,9 @@ export class Instances {
       granted(await this.#broker.internals.admin.internal(instancesTopic));
     }
     const next = Buffer.from(this.#world.randomBytes(9)).toString("base64url");
-    const stored = await this.#change(instance, (current) =>
+    const stored = await this.#change(instance, (current, offset) =>
       (current?.revision ?? null) === revision
-        ? { ...instance, revision: next, expiresAt: this.#endOf(instance) }
+        ? { ...instance, revision: `${offset}.${next}`, expiresAt: this.#endOf(instance) }
         : undefined,
     );
     return stored ?? undefined;
@@ -192,7 +196,7 @@ export class Instances {
     let chars = 0;
     for (const { key, decide, done } of this.#waiting) {
       if (changed.has(key) || chars > writeCharsMax) break;
-      const next = decide(this.#living(state, key));
+      const next = decide(this.#living(state, key), offset);
       const value = next && JSON.stringify(next);
       const fault = next ? this.#roomFault([state, after], next) : null;
       answers.push(() => (fault === null ? done.resolve(next) : done.reject(fault)));
@@ -241,6 +245,10 @@ export class Instances {
     return null;
   }
 }
+
+/** Higher for each later revision under one name; null: an older version has written it. */
+export const placeOf = ({ revision }: StoredInstance): number | null =>
+  revision.includes(".") ? Number.parseInt(revision, 10) : null;
 
 const keyOf = ({ api, owner, group, name }: InstanceName): string =>
   JSON.stringify([api, owner, group, name]);
