@@ -122,7 +122,7 @@ test.each([
   const own = await instance(topic);
   await own.ask("POST /assignments", { partitions: [place] });
   const real = broker.groups.ask.bind(broker.groups);
-  let land = (): unknown => null;
+  let land: (() => unknown) | undefined;
   spyOn(broker.groups, "ask").mockImplementationOnce((...args) => {
     land = () => real(...args);
     return Promise.resolve(refuse("request_timed_out", "No answer", { sideEffects: "unknown" }));
@@ -131,7 +131,7 @@ test.each([
   await own.ask(`POST /${path}`, { offsets: [{ ...place, offset: 0 }] });
   const committed = async () => (await own.ask("GET /offsets")).body["offsets"];
   const before = await committed();
-  await land();
+  await land!();
   expect(before).toMatchObject([{ offset: path === "offsets" ? 1 : 0 }]);
   expect(await committed()).toEqual(before);
 });
