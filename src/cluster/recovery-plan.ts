@@ -51,7 +51,7 @@ export interface Copies {
   readonly isLed?: true;
   /** It carries out a recovery of partitions, or is about to restart by an order; left out by older programs. */
   readonly isBusy?: boolean;
-  /** Why its disk takes no write, so that it cannot halt; left out where it is led, and by older programs. */
+  /** Why its disk takes no write, so that it can neither halt nor start anew; left out by older programs. */
   readonly diskTrouble?: string | undefined;
   /** Logs that its metadata names, committed or not, and of which it has no copy; left out where it is led, and by older
    *  programs. */

@@ -156,8 +156,9 @@ export class Recovery {
       return otherSurvivors(plan, shown);
     if (plan.controller?.best === null)
       return refuse("policy_violation", "Cannot recover: no survivor has the cluster's metadata");
+    const bestOn = new Set(plan.partitions.map(({ best }) => best?.replica.nodeId));
     for (const [nodeId, { diskTrouble }] of found.told)
-      if (plan.controller !== null && diskTrouble !== undefined)
+      if (diskTrouble !== undefined && (plan.controller !== null || bestOn.has(nodeId)))
         return unfitSurvivor(nodeId, diskTrouble);
     try {
       if (await this.#scrub.read(unreadIn(found)))
@@ -347,12 +348,14 @@ export class Recovery {
     const { controller, journal, quarantine } = this.#parts;
     if (isForOrder) quarantine?.keepSilent();
     const own = { recovery: this.#latest, copies: this.#copiesHere(), isBusy: this.#isBusy };
-    if (controller.reachesLeader) return { ...own, isLed: true };
+    const diskTrouble = troubleOf(journal.health());
+    if (controller.reachesLeader) return { ...own, diskTrouble, isLed: true };
     const read = await latestState(controller, journal);
     const latest = read instanceof Fault ? null : read;
     const named = logIdsOf(latest ?? controller.state);
     const elsewhere = named.filter((logId) => !own.copies.has(logId));
-    const diskTrouble = troubleOf(journal.health(), read instanceof Fault ? read : null);
+    if (read instanceof Fault)
+      return { ...own, elsewhere, diskTrouble: diskTrouble ?? `fails a read (${read.message})` };
     return { ...own, elsewhere, diskTrouble, lastNodeId: latest && lastNodeIdOf(latest) };
   }
 
@@ -450,15 +453,13 @@ function slowSurvivor(nodeId: number): Refusal {
   return refuse("policy_violation", detail, { members: { nodeId } });
 }
 
-function troubleOf(health: JournalHealth, failedRead: Fault | null): string | undefined {
-  const { state, isStopped, detail, oldestFlushMs } = health;
+function troubleOf({ state, isStopped, detail, oldestFlushMs }: JournalHealth): string | undefined {
   if (state === "failed") return `has failed (${detail})`;
   if (isStopped === true) return `is full to the last byte (${detail})`;
-  if (failedRead !== null) return `fails a read (${failedRead.message})`;
   return oldestFlushMs > askMs ? "hangs" : undefined;
 }
 
-/** Its halt would fail, and leave the others halted; or its metadata could not be searched for late survivors. */
+/** Its halt would fail, and leave the others halted; its restart would be the end of it; unread metadata hides late survivors. */
 function unfitSurvivor(nodeId: number, trouble: string): Refusal {
   const detail = `Cannot recover: the disk of node ${nodeId} ${trouble}. Nothing was changed. Make room there, or mend the disk and restart the node; or stop it, so that it counts as lost`;
   return refuse("policy_violation", detail, { members: { nodeId } });

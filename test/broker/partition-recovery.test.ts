@@ -158,3 +158,15 @@ test("a partition is not lost because its node has not heard of it yet", async (
     detail: expect.stringContaining("nothing is lost for good"),
   });
 });
+
+test.each(["has failed", "hangs"])("no node is restarted whose disk %s", async (fate) => {
+  const cluster = await allDamaged([1, 2, 4]);
+  if (fate === "hangs") cluster.node(1).diskMs.append = 600_000;
+  else cluster.node(1).store.disk.failNext("append", "storage_failed");
+  await cluster.until(cluster.broker(2).topics.create({ name: "u" }));
+  await cluster.world.run(6_000);
+  expect(await cluster.until(recover(cluster, 3))).toMatchObject({
+    detail: expect.stringContaining(`the disk of node 1 ${fate}`),
+  });
+  expect(ordered(cluster)).toEqual([]);
+});
