@@ -143,10 +143,7 @@ export async function alterTopicConfigs(
   if (type !== resourceType.topic) {
     if (type === resourceType.broker && !call.may("alter_configs", theCluster))
       return { errorCode: errorCodes.clusterAuthorizationFailed };
-    const errorMessage =
-      type === resourceType.broker
-        ? "Settings of a node are given at its start: rivulet start --config NAME=VALUE"
-        : `Resources of type ${type} have no configs here`;
+    const errorMessage = alteredElsewhere[type] ?? `Resources of type ${type} have no configs here`;
     return { errorCode: errorCodes.invalidRequest, errorMessage };
   }
   if (!call.may("alter_configs", { type: "topic", name }))
@@ -156,3 +153,9 @@ export async function alterTopicConfigs(
   if (!("ok" in changed)) return { errorCode: 0 };
   return { errorCode: controllerErrorCode(changed), errorMessage: changed.detail };
 }
+
+const alteredElsewhere: Partial<Record<number, string>> = {
+  [resourceType.broker]:
+    "Settings of a node are given at its start: rivulet start --config NAME=VALUE",
+  [resourceType.group]: "Configs of a group are changed by IncrementalAlterConfigs",
+};

@@ -290,3 +290,12 @@ test("a commit's last offset of a partition counts, also if it is the stored one
     topics: [{ partitions: [{ committedOffset: 10 }] }],
   });
 }, 30_000);
+
+test("the older AlterConfigs says how a group's configs are changed", async () => {
+  await using broker = await startBroker();
+  await using client = await WireClient.connect(broker.kafka);
+  const body = { resources: [{ resourceType: 32, resourceName: "workers", configs: [] }] };
+  expect(await client.ask({ name: "AlterConfigs", version: 2, body })).toMatchObject({
+    responses: [{ errorCode: 42, errorMessage: expect.stringContaining("Incremental") }],
+  });
+}, 30_000);
