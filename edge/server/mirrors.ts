@@ -4,23 +4,15 @@ import { granted, refuse } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { RouteName } from "../../src/mirror/protocol.ts";
 import type { EndpointBody } from "../contract/mirror-schemas.ts";
-import type { HttpAnswer } from "../http/message.ts";
 import { confirmCaller } from "./leaving.ts";
-import { recordsInTurn } from "./page.ts";
-import { endTurn } from "./request-context.ts";
+import { answerPacked, packedRoute } from "./packed-questions.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
 import { nodePart } from "./services.ts";
 
 const ofCluster = { resource: "cluster", isProcedure: true } as const;
-const messagePack = "application/vnd.msgpack";
-const betweenClusters = {
-  ...ofCluster,
-  method: "POST",
-  bodies: { [messagePack]: null },
-  answers: { 200: { description: "The answer", shape: null, mediaType: messagePack } },
-} as const;
+const betweenClusters = { ...ofCluster, ...packedRoute } as const;
 
 export const mirrorRoutes: readonly Route[] = [
   route({
@@ -146,32 +138,8 @@ export const mirrorRoutes: readonly Route[] = [
   }),
 ];
 
-async function answerMirror(call: RouteContext, name: RouteName): Promise<HttpAnswer> {
-  const { caller, context } = call;
-  if (call.mediaType !== messagePack)
-    return call.refuse(refuse("unsupported_media_type", `The body must be ${messagePack}`));
-  const body = await call.body();
-  if (!(body instanceof Uint8Array)) return call.refuse(body);
-  if (body.length > limits.adminBodyBytesMax)
-    return call.refuse(
-      refuse("body_too_large", `A body of this route may have ${limits.adminBodyBytesMax} bytes`),
-    );
-  endTurn(context);
-  context.request.body?.keep(body.length);
-  const mirrors = await mirrorsOf(call);
-  const lapsed = call.lapsed();
-  if (lapsed !== null) return call.refuse(lapsed);
-  const answer = await mirrors.answer(name, body, {
-    caller,
-    signal: context.request.signal,
-    records: recordsInTurn(call),
-  });
-  call.charge("consumer_byte_rate", answer.length);
-  const ended = name === "reads" ? call.lapsed() : null;
-  return ended === null
-    ? respond(context, { status: 200, type: messagePack }, answer)
-    : call.refuse(ended);
-}
+const answerMirror = (call: RouteContext, name: RouteName) =>
+  answerPacked(call, name, { load: () => mirrorsOf(call), bytesMax: limits.adminBodyBytesMax });
 
 async function mirrorsOf(call: RouteContext) {
   const load = nodePart(call.services, "mirrors");
