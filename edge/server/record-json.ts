@@ -203,8 +203,9 @@ class RecordsParser {
       const more = reader.more(this.#place === "records" ? "list" : "object", this.#first);
       this.#first = false;
       if (!more) this.#place = this.#place === "records" ? "body" : "end";
-      else if (this.#place === "records") this.#nextRecord();
-      else this.#member();
+      else if (this.#place === "body") this.#member();
+      else if (this.#records.length < limits.recordsPerRequestMax) this.#record();
+      else reader.fail(`at most ${limits.recordsPerRequestMax} records`);
     }
     reader.finish();
     if (this.#isCommit) return true;
@@ -235,13 +236,6 @@ class RecordsParser {
       return;
     } else this.#error(unknownName("field of the body", name, this.#names.members));
     reader.raw();
-  }
-
-  #nextRecord(): void {
-    if (this.#records.length >= limits.recordsPerRequestMax) {
-      this.#reader.fail(`at most ${limits.recordsPerRequestMax} records`);
-    }
-    this.#record();
   }
 
   line(): { readonly ok: true; readonly record: RecordInput } | Refusal {
@@ -306,9 +300,10 @@ class RecordsParser {
     this.#headers += record.headers.length;
     if (this.#headers > limits.headersPerRequestMax)
       reader.fail(`at most ${limits.headersPerRequestMax} headers in all records`);
-    if (count(seen & valueFields) !== 1) this.#error(valueCount(seen), index);
+    const values = seen & valueFields;
+    if (values === 0 || areSeveral(values)) this.#error(valueCount(values), index);
     if (this.#isCommit && (seen & bit("topic")) === 0) this.#error("topic is missing", index);
-    if (count(seen & keyFields) > 1) this.#error("only one of key, keyJson, keyBase64", index);
+    if (areSeveral(seen & keyFields)) this.#error("only one of key, keyJson, keyBase64", index);
     return seen;
   }
 
@@ -339,15 +334,10 @@ class RecordsParser {
   }
 }
 
-function count(bits: number): number {
-  let left = bits;
-  let ones = 0;
-  for (; left !== 0; left &= left - 1) ones++;
-  return ones;
-}
+const areSeveral = (bits: number): boolean => (bits & (bits - 1)) !== 0;
 
-function valueCount(seen: number): string {
-  const found = fieldNames.filter((_, at) => (seen & valueFields & (1 << at)) !== 0);
+function valueCount(values: number): string {
+  const found = fieldNames.filter((_, at) => (values & (1 << at)) !== 0);
   const what = found.length === 0 ? "none" : found.join(" and ");
   return `exactly one of value, valueJson, valueBase64 must be given, got ${what}`;
 }
@@ -431,7 +421,7 @@ function readInteger(
 ): string | null {
   const text = reader.kind() === "number" ? reader.number() : reader.raw();
   const value = Number(text);
-  if (!Number.isSafeInteger(value) || value < 0 || text[0] === '"') {
+  if (!Number.isSafeInteger(value) || value < 0) {
     return `must be an integer from 0 to 2^53 - 1 (${what}), got ${clipped(text)}`;
   }
   keep(value);
