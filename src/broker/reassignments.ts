@@ -91,28 +91,22 @@ export class Reassignments {
       return nodes === null && topic !== null ? { topic, partition } : [];
     });
     const moves = await this.#movingAmong(cancelled);
-    const outcomes = new Map<WantedReplicas, Done>();
-    const changes = new Map<
-      Topic,
-      { readonly of: WantedReplicas; change: ReassignedPartition }[]
-    >();
-    for (const of of wanted) {
+    const outcomes: Done[] = wanted.map(() => done);
+    const changes = wanted.flatMap((of, at) => {
       const topic = topics.byName(of.topic);
       const change = topic === null ? unknownTopic(of.topic) : this.#judge(topic, of, moves);
-      if (topic === null || "ok" in change) outcomes.set(of, "ok" in change ? change : done);
-      else if (changes.has(topic)) changes.get(topic)!.push({ of, change });
-      else changes.set(topic, [{ of, change }]);
-    }
-    const submits = Array.from(changes, async ([{ state }, some]) => {
-      const applied = await controller.submit({
-        kind: "assignReplicas",
-        topicId: state.topicId,
-        changes: some.map((one) => one.change),
-      });
-      for (const { of } of some) outcomes.set(of, applied.ok ? done : applied);
+      if (!("ok" in change)) return { at, topicId: topic!.state.topicId, change };
+      outcomes[at] = change;
+      return [];
+    });
+    const byTopic = Map.groupBy(changes, ({ topicId }) => topicId);
+    const submits = Array.from(byTopic, async ([topicId, some]) => {
+      const own = some.map(({ change }) => change);
+      const applied = await controller.submit({ kind: "assignReplicas", topicId, changes: own });
+      if (!applied.ok) for (const { at } of some) outcomes[at] = applied;
     });
     await Promise.all(submits);
-    return wanted.map((of) => outcomes.get(of) ?? done);
+    return outcomes;
   }
 
   #judge(

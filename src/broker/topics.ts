@@ -323,13 +323,10 @@ export class Topics {
     readonly items: readonly TopicDescription[];
     readonly next: string | null;
   } {
-    const page: string[] = [];
-    for (const name of this.#matching(query)) {
-      if (page.length === query.limit)
-        return { items: this.#describeAll(page), next: page.at(-1)! };
-      page.push(name);
-    }
-    return { items: this.#describeAll(page), next: null };
+    const found = [...this.#matching(query).take(query.limit + 1)];
+    const page = found.slice(0, query.limit);
+    const items = page.map((name) => this.describe(this.byName(name)!));
+    return { items, next: found.length > page.length ? page.at(-1)! : null };
   }
 
   /** Topics that retention looks at: a copy of the names, so that topics may come and go meanwhile. */
@@ -377,9 +374,5 @@ export class Topics {
         shows?.(names[at]) !== false
       )
         yield names[at];
-  }
-
-  #describeAll(names: readonly string[]): readonly TopicDescription[] {
-    return names.map((name) => this.describe(this.byName(name)!));
   }
 }
