@@ -126,12 +126,9 @@ export class TopicAdmin {
 
   async delete(name: string): Promise<Done> {
     const { topics, settings } = this.#parts;
-    const topic = await this.#lookFor(name);
     // Not unknownTopic(): nobody who deletes a topic wants to hear how to create it.
-    if (topic === null) {
-      const detail = `Cannot delete topic ${JSON.stringify(name.slice(0, 300))}: there is none`;
-      return refuse("unknown_topic_or_partition", detail);
-    }
+    const detail = `Cannot delete topic ${JSON.stringify(name.slice(0, 300))}: there is none`;
+    const topic = await this.#lookFor(name, () => refuse("unknown_topic_or_partition", detail));
     if ("ok" in topic) return topic;
     if (isInternalTopic(name)) return ownShape(name);
     if (!settings.deleteTopics)
@@ -209,7 +206,7 @@ export class TopicAdmin {
     }: CheckOnly & ByMirror & { readonly replicas?: ReplicaPlaces } = {},
   ): Promise<TopicDescription | Refusal> {
     const topic = await this.#lookFor(name);
-    if (topic === null || "ok" in topic) return topic ?? unknownTopic(name);
+    if ("ok" in topic) return topic;
     const first = topic.partitions;
     if (isInternalTopic(name)) return ownShape(name);
     const refusal = partitionsFault(name, total) ?? this.#checkRoom();
@@ -252,9 +249,7 @@ export class TopicAdmin {
     if (underWay !== undefined)
       return underWay.then((view) => ("ok" in view ? view : { ...view, created: false }));
     if (!mayCreate || !this.#parts.settings.autoCreateTopics || isInternalTopic(name))
-      return this.#lookFor(name).then((found) =>
-        found === null || "ok" in found ? (found ?? unknownTopic(name)) : found.view,
-      );
+      return this.#lookFor(name).then((found) => ("ok" in found ? found : found.view));
     const creating = this.#createForWrite(name).finally(() => this.#creating.delete(name));
     this.#creating.set(name, creating);
     return creating;
@@ -295,13 +290,13 @@ export class TopicAdmin {
     return this.#parts.topics.byName(name) ?? unknownTopic(name);
   }
 
-  /** It may have been made through another node a moment ago. null: there is none. */
-  async #lookFor(name: string): Promise<Topic | null | Refusal> {
+  /** It may have been made through another node a moment ago. */
+  async #lookFor(name: string, none = () => unknownTopic(name)): Promise<Topic | Refusal> {
     const { sessions, topics } = this.#parts;
     const known = topics.byName(name);
     if (known !== null) return known;
     const caughtUp = await sessions.catchUp();
-    return caughtUp.ok ? topics.byName(name) : caughtUp;
+    return caughtUp.ok ? (topics.byName(name) ?? none()) : caughtUp;
   }
 
   /** Another creation may be faster, and a deletion faster still. */
