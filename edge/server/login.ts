@@ -10,6 +10,7 @@ import { providers } from "../../src/security/providers.ts";
 import { readsBelow, rowsFor } from "../../src/security/rights.ts";
 import type { Issued } from "../../src/security/tokens.ts";
 import { tokenTimes } from "../../src/token-times.ts";
+import type { BodyTypes } from "../contract/schemas.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { cookieOf, setCookie } from "./cookies.ts";
 import { isOwnPage } from "./gate.ts";
@@ -76,7 +77,7 @@ export const loginRoutes: readonly Route[] = [
     summary: "Make a ticket for a tail: EventSource and WebSocket cannot send Authorization",
     action: "read",
     resource: "named_in_body",
-    bodies: { "application/json": "NewTicket" },
+    json: "NewTicket",
     answers: { 200: { description: "Any node takes it, more than once", shape: "Ticket" } },
     handle: createTicket,
   }),
@@ -143,12 +144,10 @@ function describeSession(call: RouteContext<typeof sessionQuery>): HttpAnswer {
   });
 }
 
-async function createTicket(call: RouteContext): Promise<HttpAnswer> {
+async function createTicket(call: RouteContext, body: BodyTypes["NewTicket"]): Promise<HttpAnswer> {
   const { caller } = call;
   const { tokens, mode } = call.services.security;
-  const body = await call.jsonBody("NewTicket");
-  if (!body.ok) return call.refuse(body);
-  const { topic, topicPrefix, ttlMs = tokenTimes.ticketMsMax } = body.value;
+  const { topic, topicPrefix, ttlMs = tokenTimes.ticketMsMax } = body;
   if ((topic === undefined) === (topicPrefix === undefined))
     return call.refuse(
       refuse("invalid_request", "A ticket is for topic or topicPrefix, one of them"),
