@@ -349,7 +349,7 @@ test("a survivor that fails to read the end of its metadata is named, until it r
   const recover = () => cluster.until(broker.cluster.recover(broker.status().clusterId));
 
   const read = spyOn(broker.internals.journal, "read");
-  read.mockRejectedValue(new Fault("storage_failed", "EIO"));
+  read.mockImplementation(() => Promise.reject(new Fault("storage_failed", "EIO")));
   expect(await recover()).toMatchObject({ detail: expect.stringContaining("fails a read (EIO)") });
   read.mockRestore();
   must(await recover());
