@@ -13,9 +13,7 @@ export function entryBytes(entry: Entry<unknown>): number {
 
 /** Sum of entryBytes. */
 export function entriesBytes(entries: readonly Entry<unknown>[]): number {
-  let sum = 0;
-  for (const entry of entries) sum += entry.bytes + entryOverheadBytes;
-  return sum;
+  return payloadBytes(entries) + entries.length * entryOverheadBytes;
 }
 
 /** Sum of payloads: what in-flight windows and the uncommitted limit count. */

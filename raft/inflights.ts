@@ -38,7 +38,7 @@ export class Inflights {
   /** Notes a message whose last entry is `index`. Ask full() first. */
   add(index: number, bytes: number): void {
     if (this.full()) bug(`Cannot add to a full window: ${this.#count} messages, ${this.#bytes} B`);
-    if (this.#start + this.#count >= this.#indexes.length) this.#makeRoom();
+    if (this.#count === this.#indexes.length) this.#grow();
     const at = (this.#start + this.#count) % this.#indexes.length;
     this.#indexes[at] = index;
     this.#sizes[at] = bytes;
@@ -63,24 +63,15 @@ export class Inflights {
     this.#bytes = 0;
   }
 
-  /** Either the ring wraps (it has room at its front) or it is unrolled into one twice as large. */
-  #makeRoom(): void {
-    const capacity = this.#indexes.length;
-    if (this.#count < capacity) return;
-    const indexes: number[] = [];
-    const sizes: number[] = [];
-    for (let i = 0; i < this.#count; i++) {
-      const at = (this.#start + i) % capacity;
-      indexes.push(this.#indexes[at]);
-      sizes.push(this.#sizes[at]);
-    }
-    const grown = Math.max(1, Math.min(this.#size, capacity * 2));
-    for (let i = this.#count; i < grown; i++) {
-      indexes.push(0);
-      sizes.push(0);
-    }
-    this.#indexes = indexes;
-    this.#sizes = sizes;
+  /** Unrolls the ring, which has no free place, into one twice as large. */
+  #grow(): void {
+    const length = Math.max(1, Math.min(this.#size, this.#count * 2));
+    const unrolled = (ring: readonly number[]): number[] =>
+      Array.from({ length }, (_, i) =>
+        i < ring.length ? ring[(this.#start + i) % ring.length] : 0,
+      );
+    this.#indexes = unrolled(this.#indexes);
+    this.#sizes = unrolled(this.#sizes);
     this.#start = 0;
   }
 }

@@ -9,7 +9,7 @@ import { applyChange, leaveJointChange, type Changed } from "./confchange.ts";
 import { bug } from "./bug.ts";
 import { becomeFollower } from "./election.ts";
 import { propose } from "./proposals.ts";
-import { maybeCommit } from "./replication.ts";
+import { maybeCommit, ownEntry } from "./replication.ts";
 import { broadcastAppend, broadcastNewEntries } from "./sending.ts";
 import { voterIds } from "./quorum.ts";
 import type { Core } from "./core.ts";
@@ -57,7 +57,5 @@ export function appliedTo<P>(core: Core<P>, index: number, bytes: number): void 
 export function leaveJointIfDue<P>(core: Core<P>): void {
   const { autoLeave } = core.tracker.configuration;
   if (!autoLeave || core.role !== "leader" || core.log.applied < core.pendingConfIndex) return;
-  const index = core.log.lastIndex() + 1;
-  const data = core.settings.ownData({ index, term: core.term, type: "confChange" });
-  propose(core, [{ type: "confChange", data, change: leaveJointChange, bytes: 0 }]);
+  propose(core, [{ ...ownEntry(core, "confChange", 0), change: leaveJointChange }]);
 }

@@ -52,16 +52,7 @@ export class Progress {
 
   /** A copy for a configuration under construction; the window is shared, it is not touched there. */
   copy(): Progress {
-    const copy = new Progress(this.next, this.inflights);
-    copy.isLearner = this.isLearner;
-    copy.match = this.match;
-    copy.sentCommit = this.sentCommit;
-    copy.state = this.state;
-    copy.pendingSnapshot = this.pendingSnapshot;
-    copy.recentActive = this.recentActive;
-    copy.flowPaused = this.flowPaused;
-    copy.awaitingEntries = this.awaitingEntries;
-    return copy;
+    return Object.assign(new Progress(this.next, this.inflights), this);
   }
 
   becomeProbe(): void {

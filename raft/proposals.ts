@@ -5,10 +5,11 @@
 // this leader. Left to others: what a change does when it is applied (membership.ts).
 
 import { applyChange, leaveJointChange, wantsLeaveJoint } from "./confchange.ts";
-import { appendAsLeader, forwardProposal, ownEntry, type EntryDraft } from "./replication.ts";
+import { readdressed } from "./message.ts";
+import { appendAsLeader, ownEntry, type EntryDraft } from "./replication.ts";
 import { broadcastAppend } from "./sending.ts";
 import type { Core } from "./core.ts";
-import type { ConfChange, Message, Proposed, ProposalRefusal } from "./types.ts";
+import type { ConfChange, Message, Proposed } from "./types.ts";
 
 /** Appends at the leader, forwards at a follower that may, refuses elsewhere. The position is that of the last draft. */
 export function propose<P>(core: Core<P>, drafts: readonly EntryDraft<P>[]): Proposed {
@@ -32,26 +33,18 @@ export function propose<P>(core: Core<P>, drafts: readonly EntryDraft<P>[]): Pro
 }
 
 function proposeElsewhere<P>(core: Core<P>, drafts: readonly EntryDraft<P>[]): Proposed {
-  const reason = refusalElsewhere(core);
-  if (reason === "forwarded") {
-    const message = core.draft("MsgProp", core.lead);
-    message.entries = drafts.map((draft) => ({ index: 0, term: 0, ...draft }));
-    forwardProposal(core, message);
-  }
-  return { ok: false, reason };
-}
-
-function refusalElsewhere<P>(core: Core<P>): ProposalRefusal {
-  if (core.role !== "follower" || core.lead === 0) return "noLeader";
-  return core.settings.disableProposalForwarding ? "notLeader" : "forwarded";
+  const message = core.draft("MsgProp", core.id);
+  message.entries = drafts.map((draft) => ({ index: 0, term: 0, ...draft }));
+  return handleProposal(core, message);
 }
 
 /** A MsgProp: a follower's proposals that were forwarded, here or further. */
 export function handleProposal<P>(core: Core<P>, message: Message<P>): Proposed {
   if (core.role === "leader") return propose(core, message.entries);
-  const reason = refusalElsewhere(core);
-  if (reason === "forwarded") forwardProposal(core, message);
-  return { ok: false, reason };
+  if (core.role !== "follower" || core.lead === 0) return { ok: false, reason: "noLeader" };
+  if (core.settings.disableProposalForwarding) return { ok: false, reason: "notLeader" };
+  core.sendAsIs(readdressed(message, core.lead, core.id));
+  return { ok: false, reason: "forwarded" };
 }
 
 /** Takes note of the change at `at`, or returns the drafts with an empty entry in its place. */

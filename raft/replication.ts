@@ -6,7 +6,6 @@
 // whole terms, not by entries. Left to others: what may be proposed (step.ts, membership.ts), who leads (election.ts).
 
 import { PartedLog } from "./bug.ts";
-import { readdressed } from "./message.ts";
 import { releasePostponedReads, confirmReads } from "./reads.ts";
 import { broadcastAppend, sendAppend, sendNewEntries } from "./sending.ts";
 import type { Core } from "./core.ts";
@@ -266,9 +265,4 @@ export function handleHeartbeat<P>(core: Core<P>, message: Message<P>): void {
   const response = core.draft("MsgHeartbeatResp", message.from);
   response.context = message.context;
   core.send(response);
-}
-
-/** Follower: passes a proposal on to the leader. */
-export function forwardProposal<P>(core: Core<P>, message: Message<P>): void {
-  core.sendAsIs(readdressed(message, core.lead, core.id));
 }
