@@ -8,9 +8,9 @@ import type { Levels } from "../levels.ts";
 import type { NodeKey } from "../node-key.ts";
 import type { Invitation } from "../tls/invitation.ts";
 import type { MemberKeys } from "../transport/member-keys.ts";
-import type { Asker, PeerTls } from "../transport/peer-auth.ts";
+import type { PeerTls } from "../transport/peer-auth.ts";
 import type { Transport } from "../transport/transport.ts";
-import type { StrangersCall } from "../transport/peer-routes.ts";
+import type { Admission } from "../transport/peer-routes.ts";
 import type { World } from "../world.ts";
 import type { AddressChange } from "./address-change.ts";
 import type { ClusterTls } from "./cluster-tls.ts";
@@ -56,7 +56,7 @@ export interface PeerNetwork {
   readonly callMsMax?: number;
 }
 
-export interface PeerSelf {
+export interface PeerSelf extends Admission {
   readonly identity: Identity & { readonly clusterId: string };
   /** Of this process alone. */
   readonly bootId: string;
@@ -65,18 +65,10 @@ export interface PeerSelf {
   readonly key: NodeKey | null;
   /** The transport keeps them up to date. */
   readonly members: MemberKeys;
-  /** Answers a node that wants to become a member. */
-  readonly onJoin: (request: unknown, asker: Asker) => Promise<unknown>;
   /** Why the secret of an invitation lets nobody join; null: it does. */
   readonly checkInvitation: (secret: string) => Refusal | null;
-  /** Why that node may not connect; null: it may. */
-  readonly admit: (nodeId: number) => Refusal | null;
   /** A peer refuses this node for a reason that lasts; what it says is not proven, unless it is a Dismissal. */
   readonly onRefused: (peerId: number, why: Fault) => void;
-  /** A node of another cluster takes this one for one of its own. True: it was a member, and is given up. */
-  readonly onStranger: (call: StrangersCall) => boolean;
-  /** A node that is not known here has the secret or a certificate, and calls itself a member. */
-  readonly onUnknown: (from: number, certificate: string) => void;
   /** A caller has refused this node's certificate; nothing is proven. */
   readonly onDistrusted?: (() => void) | undefined;
 }

@@ -10,16 +10,16 @@
 
 import { isLoopback } from "../address.ts";
 import { assert } from "../assert.ts";
-import { Fault, type Refusal } from "../errors.ts";
+import { Fault } from "../errors.ts";
 import { Levels } from "../levels.ts";
 import { connectionsMax } from "../sockets/connections-max.ts";
 import { WakingTime } from "../waking-time.ts";
 import type { Timer, World } from "../world.ts";
 import { ChunkPool } from "./chunk-pool.ts";
 import { checkedBytesOf } from "./packet.ts";
-import { type Asker, PeerAuth, type PeerAuthOptions, type PeerTls } from "./peer-auth.ts";
+import { PeerAuth, type PeerAuthOptions, type PeerTls } from "./peer-auth.ts";
 import { defaultTimings, type Timings, type Protocol, type Self } from "./peer-connection.ts";
-import { PeerRoutes, type StrangersCall } from "./peer-routes.ts";
+import { type Admission, PeerRoutes } from "./peer-routes.ts";
 import { PeerLink } from "./peer-link.ts";
 import type { PeerLog } from "./peer-log.ts";
 import { peerBindRefusal } from "./peer-security.ts";
@@ -34,7 +34,7 @@ import type {
   TransportEvents,
 } from "./transport.ts";
 
-export interface Http2TransportOptions extends PeerAuthOptions {
+export interface Http2TransportOptions extends PeerAuthOptions, Partial<Admission> {
   readonly world: World;
   readonly nodeId: number;
   readonly clusterId: string;
@@ -45,17 +45,9 @@ export interface Http2TransportOptions extends PeerAuthOptions {
   /** Port 0: any free one. */
   readonly listen: { readonly host: string; readonly port: number };
   readonly log: PeerLog;
-  /** Answers a node that wants to become a member: plain data for msgpackr, both ways; a request has at most limits.helloBytesMax. */
-  readonly onJoin?: (request: unknown, asker: Asker) => Promise<unknown>;
-  /** Why a node of the cluster may not connect, e.g. because it was removed; null: it may. Default: every node may. */
-  readonly admit?: (nodeId: number) => Refusal | null;
   /** A peer refuses this node for a reason that lasts, e.g. because it was removed: unproven, unless it is a Dismissal.
    *  precondition_failed: it has heard another process of this node for twice takeoverMs. */
   readonly onRefused?: (peerId: number, why: Fault) => void;
-  /** A node of another cluster takes this one for one of its own. True: it was a member, and is given up. */
-  readonly onStranger?: (call: StrangersCall) => boolean;
-  /** A node that setPeers() did not name has the secret or a certificate, and calls itself a member. */
-  readonly onUnknown?: (from: number, certificate: string) => void;
   /** As in PeerServerOptions. */
   readonly onDistrusted?: (() => void) | undefined;
   readonly timings?: Partial<Timings>;
@@ -118,14 +110,11 @@ class Http2Transport implements Transport {
     const shared = { world, awakeMs, nodeId, clusterId, bootId, levels, auth, log };
     this.#self = { ...shared, pool, timings, protocol, onRefused };
     this.#door = new PeerRoutes({
+      ...options,
       ...shared,
       controlAckMs: timings.stallMs / 10,
       takeoverMs: timings.takeoverMs,
       authority: options.invitations === undefined ? null : (tls?.ca ?? null),
-      admit: options.admit ?? (() => null),
-      onStranger: options.onStranger ?? (() => false),
-      onUnknown: options.onUnknown ?? (() => undefined),
-      onJoin: options.onJoin ?? null,
       onPacket: (packet) => this.#received(packet),
       onProcess: (from, boot) => this.#links.get(from)?.processIs(boot),
       onLanes: (from) => this.#lanesChanged(from),

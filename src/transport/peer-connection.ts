@@ -72,7 +72,7 @@ export interface Self {
 
 export interface ConnectionEvents {
   /** Its lanes are open, to this process of the peer. */
-  onOpen(bootId: string): void;
+  onOpen(bootId: string, protocol: string): void;
   /** Its lanes are no longer open. */
   onBroken(why: Fault): void;
   /** They could not be opened. */
@@ -125,10 +125,6 @@ export class PeerConnection {
 
   get isOpen(): boolean {
     return this.#state === "open";
-  }
-
-  get protocol(): string | null {
-    return this.#wire?.protocol ?? null;
   }
 
   /** The peer's process at the other end; null while not open. */
@@ -231,7 +227,7 @@ export class PeerConnection {
       await this.#openLanes(wire, handshake);
       if (this.#wire !== wire || this.#state !== "connecting") return wire.close();
       if (this.#early !== null) throw this.#early;
-      this.#opened(handshake.answer.bootId);
+      this.#opened(wire, handshake.answer.bootId);
     } catch (thrown) {
       wire.close();
       if (this.#wire === wire) this.#failed(wire, faultIn(thrown));
@@ -315,7 +311,7 @@ export class PeerConnection {
     wire.close();
   }
 
-  #opened(bootId: string): void {
+  #opened({ protocol }: PeerClient, bootId: string): void {
     this.#state = "open";
     this.#bootId = bootId;
     this.#probedAt = this.#self.world.monotonic();
@@ -323,7 +319,7 @@ export class PeerConnection {
     this.#occupiedAt = null;
     this.#http2Failures = 0;
     this.#trouble = null;
-    this.#events.onOpen(bootId);
+    this.#events.onOpen(bootId, protocol);
   }
 
   #broken(why: Fault): void {

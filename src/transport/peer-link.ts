@@ -42,14 +42,10 @@ export class PeerLink {
     this.#events = events;
     this.#createdAt = self.world.monotonic();
     const target = { host: peer.host, port: peer.port, tls };
-    this.#connections = lanesByConnection.map((lanes) => {
-      const connection: PeerConnection = new PeerConnection(
-        self,
-        { nodeId: peer.nodeId, target, lanes },
-        this.#eventsOf(() => connection),
-      );
-      return connection;
-    });
+    this.#connections = lanesByConnection.map(
+      (lanes) =>
+        new PeerConnection(self, { nodeId: peer.nodeId, target, lanes }, this.#eventsOf(lanes)),
+    );
     for (const connection of this.#connections) connection.start();
   }
 
@@ -106,17 +102,17 @@ export class PeerLink {
     return open;
   }
 
-  #eventsOf(connection: () => PeerConnection): ConnectionEvents {
+  #eventsOf(lanes: readonly Lane[]): ConnectionEvents {
     return {
-      onOpen: (bootId) => {
+      onOpen: (bootId, protocol) => {
         this.processIs(bootId);
         if (!this.connected) return;
-        this.#logConnected(connection().protocol);
+        this.#logConnected(protocol);
         this.#events.onConnected();
       },
       onBroken: (why) => {
         this.#log(why);
-        this.#events.onBroken(connection().lanes);
+        this.#events.onBroken(lanes);
       },
       onFailed: (why) => {
         const isEarly = this.#self.world.monotonic() - this.#createdAt < patienceMs;
@@ -132,7 +128,7 @@ export class PeerLink {
     this.#self.log.write("warn", "No connection to a peer", fields);
   }
 
-  #logConnected(protocol: string | null): void {
+  #logConnected(protocol: string): void {
     const level = this.#logged === null ? "debug" : "info";
     this.#logged = null;
     this.#self.log.write(level, "Connected to a peer", { node: this.peer.nodeId, protocol });

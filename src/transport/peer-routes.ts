@@ -5,10 +5,9 @@
 // Refusals have stable codes. Left to others: sockets (peer-server.ts), what packets and join requests mean.
 
 import { codes, type Refusal, refuse, refusalOf } from "../errors.ts";
-import { type Levels, misfitBetween } from "../levels.ts";
+import { misfitBetween } from "../levels.ts";
 import { limits } from "../limits.ts";
 import { LogQuota } from "../log-quota.ts";
-import type { World } from "../world.ts";
 import { encodeFault, encodeHead } from "./call-message.ts";
 import { unpackFromStranger } from "../bytes/message-pack.ts";
 import {
@@ -28,8 +27,8 @@ import {
 } from "./handshake.ts";
 import { InboundLane } from "./inbound-lane.ts";
 import { LaneReceiver } from "./lane-receiver.ts";
-import type { Asker, PeerAuth, Shown } from "./peer-auth.ts";
-import type { PeerLog } from "./peer-log.ts";
+import type { Asker, Shown } from "./peer-auth.ts";
+import type { Self } from "./peer-connection.ts";
 import type { PeerAnswer, PeerRequest } from "./peer-server.ts";
 import { stripesOf } from "./stripes.ts";
 import { type InPacket, type Lane, lanes, lanesByConnection } from "./transport.ts";
@@ -45,29 +44,33 @@ export interface StrangersCall {
   readonly asker: Asker;
 }
 
-export interface PeerRoutesOptions {
-  readonly world: World;
-  readonly awakeMs: () => number;
-  readonly nodeId: number;
-  readonly clusterId: string;
-  readonly bootId: string;
-  readonly levels: Levels;
-  readonly auth: PeerAuth;
-  /** PEM, for a node that knows only its fingerprint; null: there is none to tell. */
-  readonly authority: string | null;
-  readonly log: PeerLog;
-  /** The control lane is acknowledged after so long: answering each heartbeat made half of an idle node's wakes. */
-  readonly controlAckMs: number;
-  /** See Timings. */
-  readonly takeoverMs: number;
-  /** Whether a node may connect; null: yes. */
+/** What the node says to those who call. */
+export interface Admission {
+  /** Why a node of the cluster may not connect, e.g. because it was removed; null: it may. */
   readonly admit: (nodeId: number) => Refusal | null;
   /** A node of another cluster takes this one for one of its own. True: it was a member, and is given up. */
   readonly onStranger: (call: StrangersCall) => boolean;
   /** A node that is not known here has the secret or a certificate, and calls itself a member. */
   readonly onUnknown: (from: number, certificate: string) => void;
-  /** Answers one who may join, has a member's key, or only a certificate (see `unproven`); null: this node does not take such questions. */
-  readonly onJoin: ((request: unknown, asker: Asker) => Promise<unknown>) | null;
+  /** Answers one who may join, has a member's key, or only a certificate (see `unproven`). Plain data for msgpackr, both ways; a
+   *  request has at most limits.helloBytesMax. */
+  readonly onJoin: (request: unknown, asker: Asker) => Promise<unknown>;
+}
+
+/** Left out of the admission: every node may connect, and none may join. */
+export interface PeerRoutesOptions
+  extends
+    Partial<Admission>,
+    Pick<
+      Self,
+      "world" | "awakeMs" | "nodeId" | "clusterId" | "bootId" | "levels" | "auth" | "log"
+    > {
+  /** PEM, for a node that knows only its fingerprint; null: there is none to tell. */
+  readonly authority: string | null;
+  /** The control lane is acknowledged after so long: answering each heartbeat made half of an idle node's wakes. */
+  readonly controlAckMs: number;
+  /** See Timings. */
+  readonly takeoverMs: number;
   readonly onPacket: (packet: InPacket) => void;
   /** A node's process proved who it is. */
   readonly onProcess: (nodeId: number, bootId: string) => void;
@@ -214,7 +217,7 @@ export class PeerRoutes {
   /** The news can stop this node, so it comes with what the caller has proven. */
   #tellStranger({ from, to, clusterId }: HelloRequest, shown: Shown): boolean {
     const { auth, onStranger } = this.#options;
-    return onStranger({ from, to, clusterId, asker: auth.askerOf(shown) });
+    return onStranger?.({ from, to, clusterId, asker: auth.askerOf(shown) }) === true;
   }
 
   #dismissal(refused: Refusal, hello: Uint8Array): Refusal {
@@ -227,7 +230,7 @@ export class PeerRoutes {
     const own = this.#options;
     const who = `Cannot take hello of node ${from}`;
     if (purpose === "join")
-      return own.onJoin === null ? refuse("not_found", "This node takes no one in") : null;
+      return own.onJoin === undefined ? refuse("not_found", "This node takes no one in") : null;
     if (clusterId !== own.clusterId)
       return refuse("wrong_cluster", `${who}: cluster must be ${own.clusterId}, got ${clusterId}`);
     if (to !== own.nodeId)
@@ -238,14 +241,14 @@ export class PeerRoutes {
       return refuse("replaced_process", `${who}: a newer process runs as that node`);
     const misfit = levels === null ? null : misfitBetween(own.levels, levels);
     if (misfit !== null) return refuse("unsupported_version", `${who}: ${misfit}`);
-    return own.admit(from);
+    return own.admit?.(from) ?? null;
   }
 
   async #join(request: PeerRequest): Promise<PeerAnswer> {
     const { onJoin, auth } = this.#options;
     const bytes = await bodyOf(request);
     const session = this.#sessionOf(request);
-    if (bytes === null || onJoin === null || session?.hello.purpose !== "join")
+    if (bytes === null || onJoin === undefined || session?.hello.purpose !== "join")
       return problem(
         refuse("invalid_request", "Cannot join: a hello that says so is wanted first"),
       );
@@ -390,7 +393,7 @@ export class PeerRoutes {
     const refused = auth.checkMember(from, shownIn(request, session, `caller ${label}`));
     if (refused === null) request.trust();
     // Not logged: a node that has just joined often calls before the news of it arrives.
-    else if (refused.members?.["key"] === "unknown") onUnknown(from, certificate);
+    else if (refused.members?.["key"] === "unknown") onUnknown?.(from, certificate);
     else this.#logRefused(from, refused);
     return refused;
   }
