@@ -216,30 +216,34 @@ export function readOrNull(file: string): string | null {
   }
 }
 
-function parse(text: string): Identity | null {
+/** null: the text is damaged. */
+export function jsonIn(text: string): unknown {
   try {
-    const value = JSON.parse(text) as Partial<Identity> | null;
-    if (value === null || !isPositive(value.formatVersion)) return null;
-    // A newer format may have other fields: the version alone is what every Rivulet understands.
-    if (value.formatVersion > formatVersion)
-      return { ...newcomer, formatVersion: value.formatVersion };
-    const { nodeId, clusterId = null, controllerIncarnation = 1, recovery = 0, unborn } = value;
-    if (!isPositive(nodeId) || !isPositive(controllerIncarnation)) return null;
-    if (clusterId !== null && typeof clusterId !== "string") return null;
-    const { formatVersion: version } = value;
-    const known: Identity = {
-      formatVersion: version,
-      nodeId,
-      clusterId,
-      controllerIncarnation,
-      ...(recovery === 0 ? {} : { recovery }),
-    };
-    const identity: Identity = unborn === true ? { ...known, unborn } : known;
-    if (isMember(identity) && clusterId === null) return null;
-    return encodeIdentity(identity) === text ? identity : null;
+    return JSON.parse(text);
   } catch {
     return null;
   }
+}
+
+function parse(text: string): Identity | null {
+  const value = jsonIn(text) as Partial<Identity> | null;
+  if (value === null || !isPositive(value.formatVersion)) return null;
+  // A newer format may have other fields: the version alone is what every Rivulet understands.
+  if (value.formatVersion > formatVersion)
+    return { ...newcomer, formatVersion: value.formatVersion };
+  const { nodeId, clusterId = null, controllerIncarnation = 1, recovery = 0, unborn } = value;
+  if (!isPositive(nodeId) || !isPositive(controllerIncarnation)) return null;
+  if (clusterId !== null && typeof clusterId !== "string") return null;
+  const identity: Identity = {
+    formatVersion: value.formatVersion,
+    nodeId,
+    clusterId,
+    controllerIncarnation,
+    ...(recovery === 0 ? {} : { recovery }),
+    ...(unborn === true ? { unborn } : {}),
+  };
+  if (isMember(identity) && clusterId === null) return null;
+  return encodeIdentity(identity) === text ? identity : null;
 }
 
 function isPositive(value: unknown): value is number {

@@ -7,6 +7,7 @@ import { registryPath } from "../../edge/server/registry/path.ts";
 import { addressText } from "../address.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import type { Jobs } from "../jobs/job.ts";
+import { LogQuota } from "../log-quota.ts";
 import { schemasTopic } from "../registry/topic.ts";
 import type { Security } from "../security/security.ts";
 import { doorConnectionsMax } from "../sockets/connections-max.ts";
@@ -138,10 +139,9 @@ async function openDoor(
 
 /** Kafka's protocol has no way to tell the client. It tries again and again, so the log says it once a minute. */
 function wrongPortWarning({ world, log }: Parts, kafka: () => KafkaPort | null) {
-  let quietUntil = -Infinity;
+  const quota = new LogQuota(world, 1);
   return (from: string): void => {
-    if (world.monotonic() < quietUntil) return;
-    quietUntil = world.monotonic() + 60_000;
+    if (quota.take() === null) return;
     log.write("warn", "A Kafka client connected to the HTTP port: give it the Kafka port", {
       from,
       kafkaPort: kafka()?.port ?? "off",

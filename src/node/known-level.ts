@@ -7,21 +7,17 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { Fault } from "../errors.ts";
+import { readHint } from "../file-presence.ts";
 import { firstLevel, misfit, type Level, type Levels } from "../levels.ts";
-import { readOrNull, writeHint } from "./data-folder.ts";
+import { jsonIn, writeHint } from "./data-folder.ts";
 
 const levelFile = (dir: string): string => join(dir, "level.json");
 
 /** What the folder says; the first level where it says nothing. */
 export function readLevel(dir: string): Level {
-  try {
-    const { level, version } = JSON.parse(readOrNull(levelFile(dir)) ?? "{}") as Partial<Level>;
-    if (Number.isSafeInteger(level) && typeof version === "string")
-      return { level: level!, version };
-  } catch {
-    // As good as none.
-  }
-  return firstLevel;
+  const { level, version } = (jsonIn(readHint(levelFile(dir)) ?? "") ?? {}) as Partial<Level>;
+  const isWhole = Number.isSafeInteger(level) && typeof version === "string";
+  return isWhole ? { level: level!, version } : firstLevel;
 }
 
 /** The node writes in the folder's level from now on. Throws Fault unsupported_version when its program cannot. */

@@ -7,20 +7,14 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Peer } from "../transport/transport.ts";
-import { readOrNull, writeWhole } from "./data-folder.ts";
+import { jsonIn, readOrNull, writeWhole } from "./data-folder.ts";
 
 const peersFile = (dir: string): string => join(dir, "peers.json");
 
 /** The other members as they were known; empty when nothing is. Throws Fault storage_failed. */
 export function readPeers(dir: string): readonly Peer[] {
-  const text = readOrNull(peersFile(dir));
-  if (text === null) return [];
-  try {
-    const value: unknown = JSON.parse(text);
-    return Array.isArray(value) ? value.filter(isPeer) : [];
-  } catch {
-    return [];
-  }
+  const value = jsonIn(readOrNull(peersFile(dir)) ?? "");
+  return Array.isArray(value) ? value.filter(isPeer) : [];
 }
 
 /** Best effort: a disk that is full must not end a node for the sake of a hint. */
