@@ -41,7 +41,6 @@ export const setFormerAside = (dir: string, now: number): string | null =>
 export const setTwinAside = (dir: string, now: number): string | null =>
   setAside(dir, now, (kept) => {
     makeTwin(journalFolder(dir), journalFolder(kept));
-    for (const folder of [kept, dirname(kept)]) syncFolder(folder);
     moveDerived(dir, kept);
   });
 
@@ -50,8 +49,9 @@ function setAside(dir: string, now: number, fill: (kept: string) => void): strin
   const kept = join(dir, "set-aside", new Date(now).toISOString().replaceAll(/[:.]/g, "-"));
   try {
     mkdirSync(kept, { recursive: true });
-    if (isThere(identityFile(dir))) copyFileSync(identityFile(dir), identityFile(kept));
+    if (isThere(identityFile(dir))) copyDurably(identityFile(dir), identityFile(kept));
     fill(kept);
+    for (const folder of [kept, dirname(kept)]) syncFolder(folder);
     syncFolder(dir);
     return kept;
   } catch (cause) {

@@ -1,10 +1,11 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 
-import { journalFolder, lossFile } from "../../src/node/data-folder.ts";
-import { setFormerAside } from "../../src/node/former-data.ts";
+import * as sync from "../../src/journal/file-sync.ts";
+import { identityFile, journalFolder, lossFile } from "../../src/node/data-folder.ts";
+import { setFormerAside, setTwinAside } from "../../src/node/former-data.ts";
 import { startNode, type RunningNode } from "../../src/node/node.ts";
 import { setAsideIn } from "../../src/node/set-aside.ts";
 import { UnconfirmedRecords } from "../../src/node/unconfirmed-records.ts";
@@ -78,6 +79,24 @@ test("a loss whose transactions were not ended goes aside with its journal", () 
     rmSync(dir, { recursive: true });
   }
 });
+
+test.each([setFormerAside, setTwinAside])(
+  "a folder's way aside outlasts a power cut (%#)",
+  (setAside) => {
+    const dir = mkdtempSync(join(tmpdir(), "rivulet-aside-"));
+    try {
+      mkdirSync(join(journalFolder(dir), "segments"), { recursive: true });
+      writeFileSync(identityFile(dir), "{}");
+      using folders = spyOn(sync, "syncFolder");
+      using files = spyOn(sync, "syncFile");
+      const kept = setAside(dir, 0)!;
+      expect(folders.mock.calls.flat().slice(-3)).toEqual([kept, dirname(kept), dir]);
+      expect(files).toHaveBeenCalledTimes(1);
+    } finally {
+      rmSync(dir, { recursive: true });
+    }
+  },
+);
 
 test("unconfirmed records can be read, warn nobody, and are bounded by size and age", async () => {
   const dir = mkdtempSync(join(tmpdir(), "rivulet-aside-"));
