@@ -172,7 +172,8 @@ export interface Parts {
 /** What is open so far, for a start that fails. */
 interface Begun {
   peers: PeerSide | null;
-  broker: LocalBroker | null;
+  /** In the order in which they are closed. */
+  readonly open: { close(): Promise<void> }[];
 }
 
 /** Starts a node, or tells who holds its folder. `lost`: why what the folder holds cannot be used, so that the node
@@ -212,7 +213,7 @@ async function startOnce(
   const slabs = createSlabPool({ freeBytesMax: cacheLimit(world, usualFreeBytesMax) });
   const opened = await openStorage(storage, slabs, world);
   if ("heldBy" in opened) return opened;
-  const begun: Begun = { peers: null, broker: null };
+  const begun: Begun = { peers: null, open: [] };
   let membership: Membership | null = null;
   try {
     if (options.acceptLoss === true)
@@ -253,9 +254,9 @@ async function startOnce(
     const running = { broker, security, tls, identity, startMs: world.monotonic() - began };
     return { ...reachedAt(served, kafka), ...running, ...endsOf(ends) };
   } catch (thrown) {
-    const fault = begun.peers?.leftBehind ?? thrown;
     options.clusterTls?.close();
-    await begun.broker?.close().catch(() => undefined);
+    for (const part of begun.open) await part.close().catch(() => undefined);
+    const fault = begun.peers?.leftBehind ?? thrown;
     await begun.peers?.close().catch(() => undefined);
     await closeStore(opened.store).catch(() => undefined);
     opened.lock?.release();
@@ -388,11 +389,11 @@ async function openCore(parts: Parts, network: PeerNetwork | null, begun: Begun)
     (options.kafka ?? null) === null ? null : import("./kafka-port.ts"),
   ]);
   const journal = await opening;
+  begun.open.unshift(journal);
   tellDamage(journal, log);
   const { nodeId } = identity;
   if (order !== null && dir !== null) {
     if (isOutdated(order, journal)) {
-      await journal.close();
       throw leftBehind(order.recovery, "it has followed another leader since its notice");
     }
     const { forgetKnownCount } = await import("../broker/idempotent-placement.ts");
@@ -401,7 +402,7 @@ async function openCore(parts: Parts, network: PeerNetwork | null, begun: Begun)
     if (isMember(identity)) orderObeyed(dir, order);
     else forgetOrder(dir);
   }
-  if (peers !== null) await refuseEmpty(journal, identity);
+  if (peers !== null) refuseEmpty(journal, identity);
   if (peers !== null) await resumeJoin(journal, membership);
   const ways = peers === null ? {} : peers.forHost;
   const host = createReplicaHost({
@@ -418,6 +419,7 @@ async function openCore(parts: Parts, network: PeerNetwork | null, begun: Begun)
     ...(opened.dir !== null && { keep: setAsideIn(opened.dir, spareBytes) }),
     ...(opened.dir !== null && { unconfirmed: new UnconfirmedRecords(opened.dir, { world, log }) }),
   });
+  begun.open.unshift(host);
   tellDowntime(host.clock.unconfirmedMs, log);
   host.onDamage(({ logId, identity: replica, fault }) =>
     log.write("error", fault.message, { log: logId, ...replica }),
@@ -429,34 +431,28 @@ async function openBroker(parts: Parts, core: Core, begun: Begun): Promise<Local
   const { options, opened, slabs, world, membership } = parts;
   const { journal, host, peers } = core;
   const { identity } = membership;
-  try {
-    await peers?.open(host, membership.peers);
-    const { createBroker } = await import("../broker/create-broker.ts");
-    const { version, settings = {} } = options;
-    const { nodeId } = identity;
-    const brokerOptions = {
-      nodeId,
-      version,
-      settings,
-      tier: options.tier,
-      holdsCleanup: core.loss.holdsCleanup,
-      markerHold: core.loss.markerHold?.promise,
-      mayLackLogs: core.loss.hasFoundLoss,
-      ...brokerFiles(opened, identity),
-      ...toldOf(parts, core),
-    };
-    const access = peers === null ? {} : { access: seatOf(peers, host, parts) };
-    const keep = opened.dir === null ? undefined : setAsideAloud(opened.dir, parts.log);
-    const needs = { world, journal, host, slabs, keep, options: brokerOptions, ...access };
-    const broker = await createBroker({ ...needs, onAbortedAtLoss: tellAborted(parts.log) });
-    begun.broker = broker;
-    peers?.follow(ownerOf(broker));
-    return broker;
-  } catch (fault) {
-    await host.close();
-    await journal.close();
-    throw fault;
-  }
+  await peers?.open(host, membership.peers);
+  const { createBroker } = await import("../broker/create-broker.ts");
+  const { version, settings = {} } = options;
+  const { nodeId } = identity;
+  const brokerOptions = {
+    nodeId,
+    version,
+    settings,
+    tier: options.tier,
+    holdsCleanup: core.loss.holdsCleanup,
+    markerHold: core.loss.markerHold?.promise,
+    mayLackLogs: core.loss.hasFoundLoss,
+    ...brokerFiles(opened, identity),
+    ...toldOf(parts, core),
+  };
+  const access = peers === null ? {} : { access: seatOf(peers, host, parts) };
+  const keep = opened.dir === null ? undefined : setAsideAloud(opened.dir, parts.log);
+  const needs = { world, journal, host, slabs, keep, options: brokerOptions, ...access };
+  const broker = await createBroker({ ...needs, onAbortedAtLoss: tellAborted(parts.log) });
+  begun.open.unshift(broker);
+  peers?.follow(ownerOf(broker));
+  return broker;
 }
 
 function brokerFiles({ dir, lock }: Opened, { clusterId }: Identity) {
@@ -530,9 +526,8 @@ function seatOf(
 }
 
 /** A member that has been one before and holds nothing would vote anew where it has voted, or form a second cluster. */
-async function refuseEmpty(journal: Journal, { unborn, nodeId }: Identity): Promise<void> {
+function refuseEmpty(journal: Journal, { unborn, nodeId }: Identity): void {
   if (unborn === true || metadataIn(journal) !== undefined) return;
-  await journal.close();
   const detail =
     `Cannot start node ${nodeId}: its journal is gone. If it was the only node, restore the folder from a copy, or move it aside and ` +
     "start with an empty one. Else start it with --join URL, and it takes everything from the others";

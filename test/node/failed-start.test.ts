@@ -1,12 +1,13 @@
 // A start that fails may be followed by another in the same process (overtaken-port.test.ts).
 
 import { expect, spyOn, test } from "bun:test";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { Store } from "../../src/journal/store.ts";
 import { becomeMember } from "../../src/node/data-folder.ts";
 import { startNode } from "../../src/node/node.ts";
-import { writeNotices } from "../../src/node/recovering.ts";
+import { writeNotices, writeOrder } from "../../src/node/recovering.ts";
 import { Freshness } from "../../src/security/freshness.ts";
 import { sparePort } from "../../src/testing/spare-port.ts";
 import { StillWorld } from "../world/virtual-world.ts";
@@ -43,6 +44,26 @@ test("a survivor whose journal is of no use leaves nothing that goes on with its
   const peer = { listen, join: [], ...unset };
   const node = startNode({ storage: { dir }, version: "0.1.0", http, peer, world });
   expect(await node.catch(String)).toContain("its journal is gone");
+  await world.run(60_000);
+  expect(world.timers).toBe(0);
+});
+
+/** A journal watches such a disk until it is closed. */
+function onFullDisk(store: Store): Store {
+  store.disk.space = () => Promise.resolve({ freeBytes: 0, usedBytes: 0 });
+  return store;
+}
+
+test("a start that fails while it obeys an order closes its journal", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "rivulet-failed-start-"));
+  using _folder = { [Symbol.dispose]: () => rmSync(dir, { recursive: true, force: true }) };
+  becomeMember(dir, { nodeId: 1, clusterId: "c-1", controllerIncarnation: 1 });
+  writeOrder(dir, { recovery: 1_001, alone: [], stay: null });
+  mkdirSync(join(dir, "recovery.json.tmp"));
+  const world = new StillWorld();
+  const http = { host: "127.0.0.1", port: 0, loopback: true };
+  const node = startNode({ storage: { dir, through: onFullDisk }, version: "0.1.0", http, world });
+  expect(await node.catch(String)).toContain("EISDIR");
   await world.run(60_000);
   expect(world.timers).toBe(0);
 });

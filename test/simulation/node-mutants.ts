@@ -18,8 +18,8 @@ export const nodeMutants: readonly Mutant[] = [
     id: "a member whose journal is gone goes on with its old replicas",
     episodes: ["loseFiles"],
     file: "src/node/node.ts",
-    find: "if (peers !== null) await refuseEmpty(journal, identity);",
-    replace: "if (peers === null) await refuseEmpty(journal, identity);",
+    find: "if (peers !== null) refuseEmpty(journal, identity);",
+    replace: "if (peers === null) refuseEmpty(journal, identity);",
     test: "test/simulation/controller.test.ts",
   },
   {
