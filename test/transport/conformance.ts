@@ -46,6 +46,8 @@ export function transportSuite(name: string, newFixture: () => Fixture): void {
       introduce([a, b]);
       await connected([a, b]);
       expect(a.told.events).toEqual(["up 2"]);
+      // A ping may be under way.
+      await until(() => a.transport.links()[0].appendStalledMs === 0, "an idle lane");
       expect(a.transport.links()).toEqual([
         { nodeId: 2, connected: true, queuedBytes: 0, appendStalledMs: 0 },
       ]);
