@@ -316,22 +316,25 @@ export class PartitionTiering {
   }
 
   /** Where the log goes on behind damage at that offset; null: there is none, or a transaction is open in it. It is as old as the
-   *  batch behind it, and old if that is further ahead than it would be kept. */
+   *  batch behind it, and old if that is further ahead than it would be kept. The end that a refusal names is only a bound: behind
+   *  many bad pages it is that of the segment. So reads try steps that double, then halve. */
   async #behindDamage(first: number, { timestampMin }: Keep) {
-    for (let offset = first; offset <= this.#partition.bounds().lastStableOffset;) {
+    let [damaged, behind] = [first - 1, { offset: Infinity, isOld: false }];
+    for (let offset = first, next = first; damaged + 1 < behind.offset;) {
+      if (offset > this.#partition.bounds().lastStableOffset) return null;
       const read = await this.#partition.fetch({ offset, maxBytes: 1, isolation: "uncommitted" });
       if (read.ok) {
         const now = this.#parts.host.clock.now();
         const ageMs = read.batches.length === 0 ? 0 : now - maxTimestampAt(read.batches[0], 0);
         read.release();
-        const isOld = Math.abs(ageMs) > now - (timestampMin ?? -Infinity);
-        return offset > first ? { offset, isOld } : null;
+        behind = { offset, isOld: Math.abs(ageMs) > now - (timestampMin ?? -Infinity) };
+      } else {
+        [damaged, next] = [offset, Number(read.members?.["nextOffset"])];
+        if (read.code !== "storage_damaged" || !(next > offset)) return null;
       }
-      const next = read.code === "storage_damaged" ? Number(read.members?.["nextOffset"]) : 0;
-      if (!(next > offset)) break;
-      offset = next;
+      offset = Math.min(next, 2 * damaged + 1 - first, Math.ceil((damaged + behind.offset) / 2));
     }
-    return null;
+    return behind.offset > first ? behind : null;
   }
 
   /** Its placeholder gets the time of the record behind it: every search for a time up to the eviction would fail there. */

@@ -1,7 +1,8 @@
 // A batch is damaged on the only replica's disk before its upload. Whole nodes in virtual time.
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { entryKinds } from "../../src/journal/journal.ts";
+import { Partition } from "../../src/partition/partition.ts";
 import { place, TieredSite } from "./tiered-site.ts";
 
 setDefaultTimeout(120_000);
@@ -44,6 +45,21 @@ test.each([
   site.restartAll();
   expect(readEach(site)).toEqual(wanted);
   expect(site.offset("earliest")).toBe(0);
+});
+
+test("what can be read is uploaded, though the journal names all the rest of its segment as damaged", () => {
+  using site = damaged([1, 2, 7]);
+  const { fetch } = Partition.prototype;
+  using _ = spyOn(Partition.prototype, "fetch").mockImplementation(async function (
+    this: Partition,
+    from,
+  ) {
+    const read = await fetch.call(this, from);
+    return read.ok ? read : { ...read, members: { ...read.members, nextOffset: 16 } };
+  });
+  site.untilEvicted();
+  const hole = lost("2 to 5");
+  expect(readEach(site)).toEqual([0, hole, hole, 6, 8, 10, 12, lost("14 to 15")]);
 });
 
 test("damage stays on the disk for local.retention.ms, and then hinders no search behind it", () => {
