@@ -113,7 +113,7 @@ async function shareCoordinator(parts: MachineParts): Promise<RecordMachine> {
 
 export interface CoordinatorsParts {
   readonly world: World;
-  readonly cluster: Pick<ClusterView, "beyondCut" | "isInMinority" | "nodes">;
+  readonly cluster: Pick<ClusterView, "beyondCut" | "isInMinority">;
   readonly topics: Topics;
   readonly admin: TopicAdmin;
   readonly shutdown: Shutdown;
@@ -271,10 +271,9 @@ async function withShareGroups(topics: Topics, query: GroupQuery): Promise<Group
   return { ...query, shareGroupIds: shareGroupIds.sort() };
 }
 
-/** A minority's Metadata names every node, so the others answer for what it cannot see. Not where it is alone: so may all be. */
+/** A minority's Metadata names every node, so the others answer for what it cannot see. Its refusal would fail their whole list. */
 export function scopeAt(cluster: CoordinatorsParts["cluster"], scope: Scope): Scope {
-  if (scope !== "here" || !cluster.isInMinority()) return scope;
-  return cluster.nodes().filter(({ state }) => state === "up").length > 1 ? "own" : scope;
+  return scope === "here" && cluster.isInMinority() ? "own" : scope;
 }
 
 /** A question for each partition of an internal topic, or for those that this node leads. */

@@ -259,7 +259,7 @@ test("a list does not pass over a coordinator whose election is slow", async () 
 test("lists fail beside offline coordinators, but a minority leaves that to the others", async () => {
   const cluster = await BrokerCluster.of(4);
   const broker = cluster.broker(4) as LocalBroker;
-  must(await cluster.until(broker.topics.create({ name: "u", replicas: [[1, 2, 3]] })));
+  must(await cluster.until(broker.topics.create({ name: "u", replicas: [[1]] })));
   const { topics } = broker.internals;
   // Nobody gets as far as a coordinator, so any topic will do.
   spyOn(topics, "byName").mockReturnValue(topics.byName("u"));
@@ -269,9 +269,9 @@ test("lists fail beside offline coordinators, but a minority leaves that to the 
     const lists = [broker.groups.list({ where: "here" }), broker.transactions.list("here")];
     return await cluster.until(Promise.all(lists));
   };
-  expect(await listsAfterCut(1, 2)).toEqual([[], []]);
   const offline = { code: "coordinator_not_available" };
-  expect(await listsAfterCut(3)).toMatchObject([offline, offline]);
+  expect(await listsAfterCut(1)).toMatchObject([offline, offline]);
+  for (const nodeId of [2, 3]) expect(await listsAfterCut(nodeId)).toEqual([[], []]);
 }, 30_000);
 
 test("a list does not pass over a coordinator beyond a broken link, which Metadata leaves out", async () => {
