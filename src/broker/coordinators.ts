@@ -113,7 +113,7 @@ async function shareCoordinator(parts: MachineParts): Promise<RecordMachine> {
 
 export interface CoordinatorsParts {
   readonly world: World;
-  readonly cluster: Pick<ClusterView, "beyondCut" | "isInMinority">;
+  readonly cluster: Pick<ClusterView, "beyondCut" | "isInMinority" | "nodes">;
   readonly topics: Topics;
   readonly admin: TopicAdmin;
   readonly shutdown: Shutdown;
@@ -271,9 +271,10 @@ async function withShareGroups(topics: Topics, query: GroupQuery): Promise<Group
   return { ...query, shareGroupIds: shareGroupIds.sort() };
 }
 
-/** A minority's Metadata names every node, so the others answer for what it cannot see. Its refusal would fail their whole list. */
+/** A minority's Metadata names every node, so the others answer for what it cannot see. Its refusal would fail their whole list.
+ *  Of two nodes, the other leads nothing alone. */
 export function scopeAt(cluster: CoordinatorsParts["cluster"], scope: Scope): Scope {
-  return scope === "here" && cluster.isInMinority() ? "own" : scope;
+  return scope === "here" && cluster.isInMinority() && cluster.nodes().length > 2 ? "own" : scope;
 }
 
 /** A question for each partition of an internal topic, or for those that this node leads. */

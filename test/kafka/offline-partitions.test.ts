@@ -274,6 +274,18 @@ test("lists fail beside offline coordinators, but a minority leaves that to the 
   for (const nodeId of [2, 3]) expect(await listsAfterCut(nodeId)).toEqual([[], []]);
 }, 30_000);
 
+test("of two nodes neither leaves a list to the other, which leads nothing alone", async () => {
+  const cluster = await BrokerCluster.of(2);
+  const broker = cluster.broker(2) as LocalBroker;
+  must(await cluster.until(broker.topics.create({ name: "u", replicas: [[1, 2]] })));
+  const { topics } = broker.internals;
+  spyOn(topics, "byName").mockReturnValue(topics.byName("u"));
+  cluster.node(1).crash();
+  await cluster.world.run(10_000);
+  const listed = await cluster.until(broker.groups.list({ where: "here" }));
+  expect(listed).toMatchObject({ code: "coordinator_not_available" });
+}, 30_000);
+
 test("a list does not pass over a coordinator beyond a broken link, which Metadata leaves out", async () => {
   const { cluster, world } = await atFirstNode({ gateway });
   const broker = cluster.broker(1) as LocalBroker;
