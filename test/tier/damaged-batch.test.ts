@@ -49,7 +49,7 @@ test.each([
 
 test("what can be read is uploaded, though the journal names all the rest of its segment as damaged", () => {
   using site = damaged([1, 2, 7]);
-  const { fetch } = Partition.prototype;
+  const fetch = Reflect.get(Partition.prototype, "fetch");
   using _ = spyOn(Partition.prototype, "fetch").mockImplementation(async function (
     this: Partition,
     from,
