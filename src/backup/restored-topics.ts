@@ -185,7 +185,8 @@ function fitted(asked: Asked, wanted: RestoredTopic) {
     const tried = { ...wish, ...more, configs: { ...wish.configs, ...more.configs } };
     const made = tryOut(tried);
     const inSyncMin = Number(tried.configs["min.insync.replicas"] ?? 1);
-    if ("ok" in made) notes.push(`${name} comes without ${words}. ${made.detail}`);
+    if ("ok" in made)
+      notes.push(`${name} comes without ${words}: ${made.detail.replace(/^Cannot [^:]*: /, "")}`);
     else if (inSyncMin > made.replicationFactor)
       notes.push(`${name} comes without ${words}: it has fewer replicas here`);
     else wish = tried;

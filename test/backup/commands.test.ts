@@ -222,7 +222,7 @@ test("what a cluster cannot do of a topic's settings is left out, and said; plac
     });
   await withConfigs(2, { "remote.storage.enable": "true", "min.insync.replicas": "2" });
   expect(await ran(a, `restore ${folder.path} --topic t --as u`)).toMatch(
-    /factor of 3.*remote.storage.enable=true.*min.insync/s,
+    /factor of 3: the replication factor must be 1.*remote.storage.enable=true.*min.insync/s,
   );
   await a.write("u", ["k=1"]);
   await withConfigs(3, { "placement.only": "eu" });
