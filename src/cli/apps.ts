@@ -147,13 +147,17 @@ async function packed(file: string): Promise<{ name: string; code: string; shard
     return { ...config, name: app.name, shards: checkRunnable(app, settings) };
   } catch (thrown) {
     const reasons =
-      thrown instanceof AggregateError ? thrown.errors.map(String) : [reasonOf(thrown)];
+      thrown instanceof AggregateError ? thrown.errors.map(placed) : [reasonOf(thrown)];
     throw new Failure(`Cannot deploy ${file}: ${reasons.join("\n")}`);
   } finally {
     letExit();
     rmSync(folder, { recursive: true, force: true });
   }
 }
+
+/** What the bundler has found, behind its place. */
+const placed = ({ position: at, message }: BuildMessage): string =>
+  at ? `${at.file}:${at.line}:${at.column}: ${message}` : message;
 
 /** When every shard is as wanted, or after half a minute. */
 async function statusOnce(
@@ -174,9 +178,7 @@ async function show(call: Invocation, status: Status): Promise<number> {
     [task, state, nodeId, ...counts.map((name) => report[name])].map((cell) => String(cell ?? "-")),
   );
   const notes = status.tasks.flatMap(({ task, trace, warnings }) =>
-    [trace === null ? [] : withoutOurStack(trace), warnings]
-      .flat()
-      .map((note) => `Shard ${task}: ${note}`),
+    [trace ?? [], warnings].flat().map((note) => `Shard ${task}: ${note}`),
   );
   const lines = [
     `${status.name}, as ${status.principal}`,
@@ -186,10 +188,6 @@ async function show(call: Invocation, status: Status): Promise<number> {
   await print(call, status, lines);
   return status.tasks.some(({ trace }) => trace !== null) ? 1 : 0;
 }
-
-/** A Fault says all in its words. The stack of anything else may be in the app's own code. */
-const withoutOurStack = (trace: string): string =>
-  trace.replace(/^Fault: (.*?)(?:\n +at [^\n]*)+$/s, "$1");
 
 const hasEnded = ({ state }: Task): boolean => state === "stopped" || state === "paused";
 

@@ -2,7 +2,7 @@
 //
 //   node (child.ts) <-- the process's channel --> job-process.ts <-- postMessage --> task-worker.ts, one a run
 
-import type { Code } from "../errors.ts";
+import { Fault, type Code } from "../errors.ts";
 import type { JobSpec, LogLine } from "./job.ts";
 import type { JobKind } from "./kinds.ts";
 import type { Permissions } from "./task.ts";
@@ -65,13 +65,15 @@ export type FromProcess =
   /** The process's own beat. */
   | { readonly memoryBytes: number };
 
-/** The message, then the stack and the causes. */
+/** The message, then the stack and the causes. A Fault says all in its words; any other stack may be in the user's own code. */
 export function traceOf(thrown: unknown, depth = 0): string {
   if (!(thrown instanceof Error)) return String(thrown);
   const frames = (thrown.stack ?? "").split("\n").filter((line) => /^\s+at /.test(line));
   const inner = innerOf(thrown);
   const cause = inner === undefined || depth > 3 ? [] : [`Caused by: ${traceOf(inner, depth + 1)}`];
-  return [`${thrown.name}: ${thrown.message}`, ...frames, ...cause].join("\n").slice(0, 16_384);
+  const own =
+    thrown instanceof Fault ? [thrown.message] : [`${thrown.name}: ${thrown.message}`, ...frames];
+  return [...own, ...cause].join("\n").slice(0, 16_384);
 }
 
 /** The cause that a trace shows. */

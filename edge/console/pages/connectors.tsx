@@ -142,7 +142,7 @@ export function ConnectorPage({ name }: { readonly name: string }) {
       <Pending answer={{ value: connector, problem }} />
       <Table label="Tasks" columns={taskColumns} rows={tasks} keyOf={({ task }) => task} />
       {tasks.flatMap(({ task, trace, warnings }) =>
-        [...(trace?.split(/\n\s+at /, 1) ?? []), ...warnings].map((text) => (
+        [...(trace?.split(/\n(?:\s+at|Caused by:) /, 1) ?? []), ...warnings].map((text) => (
           <p key={`${task} ${text}`} class="problem">
             Task {task}: {text}
           </p>
