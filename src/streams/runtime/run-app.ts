@@ -55,7 +55,7 @@ export async function runApp(
       stateFolder: folder,
       world: systemWorld,
     };
-    await new Roles({ ...options, ...own, client: clientOf(options) }).play(
+    await new Roles({ ...options, ...own, client: clientOf(options, own.warn) }).play(
       options.signal ?? interrupted.signal,
     );
   } finally {
@@ -91,7 +91,7 @@ class Roles {
         } catch (error) {
           if (signal.aborted) break;
           if (!mayPass(error)) throw error;
-          warn("group", `Cannot reach the cluster, and keeps trying: ${messageOf(error)}`);
+          warn("group", unreached(error));
         }
       }
     } finally {
@@ -136,11 +136,18 @@ class Roles {
   }
 }
 
-function clientOf({ client, url, token }: RunOptions): Client {
+const unreached = (error: unknown): string =>
+  `Cannot reach the cluster, and keeps trying: ${messageOf(error)}`;
+
+function clientOf({ client, url, token }: RunOptions, warn: Task["warn"]): Client {
   if (client !== undefined) return client;
   const { RIVULET_URL = "http://127.0.0.1:7480", RIVULET_TOKEN, RIVULET_CA } = process.env;
   return connect(url ?? RIVULET_URL, {
     token: (token ?? RIVULET_TOKEN) || undefined,
+    // A deadline of ours ends its retries, and knows neither address nor reason. It waits once every node has failed.
+    onRetry(error, delayMs) {
+      if (error.code === "connection_failed" && delayMs > 0) warn("group", unreached(error));
+    },
     ...(RIVULET_CA && { fetch: fetchTrusting(RIVULET_CA) }),
   });
 }

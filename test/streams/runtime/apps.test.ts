@@ -1,6 +1,8 @@
 // Apps as people run them: by app.run() in processes, and deployed to the nodes.
 
 import { expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { app, type RunOptions, type TaskReport } from "../../../src/streams/index.ts";
 import { runLine } from "../../cli/memory-terminal.ts";
@@ -120,6 +122,21 @@ async function deploy(rig: Rig, steps: string): Promise<{ code: number; said: st
     code: await child.exited,
   };
 }
+
+test("an app says at once which address does not answer", async () => {
+  const stateFolder = mkdtempSync(join(tmpdir(), "rivulet-app-"));
+  using _ = { [Symbol.dispose]: () => rmSync(stateFolder, { recursive: true }) };
+  const [copy, said] = [app("copy"), new AbortController()];
+  copy.stream("a").to("b");
+  const { signal } = said;
+  await copy.run({
+    url: "http://127.0.0.1:1",
+    stateFolder,
+    signal,
+    log: (_level, line) => said.abort(line),
+  });
+  expect(signal.reason).toMatch(/^Cannot reach the cluster.*127\.0\.0\.1:1\b/);
+});
 
 test("a deployed app runs on the node, says when its state does not fit, and is reset and deleted", async () => {
   await using rig = await Rig.start({ jobs: { allowDeploy: true } });
