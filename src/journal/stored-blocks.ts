@@ -210,8 +210,9 @@ class RunReader {
   /** No sum covers an id, so a block is no neighbour by that alone: it must lie on its side of the place. */
   before(id: number | null, place: BlockPlace): FoundBlock | null {
     if (id === null) return null;
+    const backMax = Math.max(leafBlocks, this.#blocksUpTo(this.#run.firstIndex, id));
     // Counted apart: a damaged id may be so large that id - 1 equals it.
-    for (let back = 1; back < id && back <= leafBlocks; back++) {
+    for (let back = 1; back < id && back <= backMax; back++) {
       const found = this.#block(id - back);
       if (!("problem" in found) && endsBefore(found, place)) return found;
     }
@@ -221,15 +222,25 @@ class RunReader {
   /** The next block of the run that can be read. */
   behind(id: number | null, place: BlockPlace): FoundBlock | null {
     if (id === null) return null;
+    const idMax = id + Math.max(leafBlocks, this.#blocksUpTo(this.#run.lastIndex, id));
     for (let at: number | null = id + 1; at !== null;) {
       const from: number = at;
       const found = this.#block(from);
       if (!("problem" in found) && !endsBefore(found, place)) return found;
-      at = from < id + leafBlocks ? from + 1 : attempt(() => this.#file?.next(from));
+      at = from < idMax ? from + 1 : attempt(() => this.#file?.next(from));
       // A damaged page may lead back.
       if (at !== null && at <= from) break;
     }
     return null;
+  }
+
+  /** From that id to the entry's block, for a hole may have many leaves. 0: the file's index tells nothing that can be. */
+  #blocksUpTo(index: number, id: number): number {
+    const run = this.#run;
+    const count = Math.abs(
+      (attempt(() => this.#file?.find(run.id, { index }, "indexed")) ?? id) - id,
+    );
+    return count <= run.lastIndex - run.firstIndex ? count : 0;
   }
 
   #find(place: BlockPlace, way: "indexed" | "scanned"): FoundBlock | Problem {

@@ -316,8 +316,8 @@ export class PartitionTiering {
   }
 
   /** Where the log goes on behind damage at that offset; null: there is none, or a transaction is open in it. It is as old as the
-   *  batch behind it, and old if that is further ahead than it would be kept. The end that a refusal names is only a bound: behind
-   *  many bad pages it is that of the segment. So reads try steps that double, then halve. */
+   *  batch behind it, and old if that is further ahead than it would be kept. The end that a refusal names is only a bound: with
+   *  many bad pages and a bad index it is that of the segment. So reads try steps that double, then halve. */
   async #behindDamage(first: number, { timestampMin }: Keep) {
     let [damaged, behind] = [first - 1, { offset: Infinity, isOld: false }];
     for (let offset = first, next = first; damaged + 1 < behind.offset;) {

@@ -114,6 +114,19 @@ test.each([0, 15, blocks[0].length - 1])(
   },
 );
 
+test("a hole of many leaves costs only its own blocks, wherever a read begins", () => {
+  const [first, behind] = [3, 34].map((nth) => leaves.indexOf(leaves[nth]));
+  const lost = blocks[0].slice(first, behind);
+  harm((bytes) => {
+    for (const leaf of leaves.slice(first, behind))
+      bytes.fill(0, leaf * pageBytes, (leaf + 1) * pageBytes);
+  });
+  const range = { firstIndex: lost[0].firstIndex, lastIndex: lost.at(-1)!.lastIndex };
+  for (const { firstIndex: index, firstOffset: offset } of [blocks[0][0], ...lost])
+    for (const place of [{ index }, { offset }])
+      expect(read(0, place).filter(isDamage)).toMatchObject([range]);
+});
+
 test("a search by time is not late where the index passes over many blocks", () => {
   const indexPage = 3 * pageBytes;
   harm((bytes) => {
