@@ -60,10 +60,10 @@ export async function restoreS2Streams(
     const fence = saved.fence && { ...saved.fence, at: 0 };
     const stream = { ...saved, fence, basin: basin.name, topicId, config, requestHash: null };
     await catalog.change((table) =>
-      table.basins.has(home.name) ? null : basinRecord(home.name, home),
+      table.basins.has(home.name) ? [] : [basinRecord(home.name, home)],
     );
     await catalog.change((table) =>
-      table.stream(stream)?.topicId === topicId ? null : streamRecord(stream, stream),
+      table.stream(stream)?.topicId === topicId ? [] : [streamRecord(stream, stream)],
     );
   }
   return {};

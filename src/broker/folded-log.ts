@@ -1,7 +1,8 @@
 // This node's fold of a compacted topic with one partition, and the way to append to it. It reads as a consumer does, and
 // only when asked, so it works on a node without a replica and whoever wrote the records.
 //
-// Promise: current() has everything that was committed before the call. Every method throws a Fault where the broker refuses.
+// Promise: current() has everything that was committed before the call. A change is written only onto the very log that it was
+// decided on, whichever node decides. Every method throws a Fault where the broker refuses.
 
 import { decodeUtf8, encodeUtf8 } from "../bytes/unicode.ts";
 import { Fault, faultOf, granted } from "../errors.ts";
@@ -11,7 +12,7 @@ import { isControlAt } from "../records/control-batch.ts";
 import { isLossAt } from "../records/loss-batch.ts";
 import { openRecords } from "../records/record-iterator.ts";
 import { sharedRun } from "../shared-run.ts";
-import { nextTurn, type World } from "../world.ts";
+import { nextTurn, sleep, type World } from "../world.ts";
 import { appendIfEndsAt } from "./conditional-append.ts";
 import { isSoleTable } from "./internal-shapes.ts";
 import type { LocalBroker } from "./local-broker.ts";
@@ -44,6 +45,8 @@ export interface Fold<State> {
 
 /** Folded in one turn of the event loop: about 5 ms. */
 const pageBytes = 256 * 1024;
+const triesMax = 50;
+const recentMs = 1_000;
 
 const wayOut =
   "its only replica is damaged. Restore the folder, or copy it and give the damaged rows up: start its node once with --accept-loss. Where that is refused, move the replica: rivulet cluster drain NODE";
@@ -54,9 +57,13 @@ interface Folding {
   passOver?(offsetCount: number): void;
 }
 
+/** The records of one change, which may be none. `offset`: of the first. It is asked again when another writer came first, and may throw. */
+export type Decide<State> = (state: State, offset: number) => readonly TextRecord[];
+
 export class FoldedLog<State extends Folding> {
   /** When the leader was last asked, by the monotonic clock. */
-  protected askedAt = -Infinity;
+  #askedAt = -Infinity;
+  #lastChange: Promise<unknown> = Promise.resolve();
   readonly #parts: FoldParts;
   readonly #topic: string;
   readonly #newState: () => State;
@@ -75,9 +82,51 @@ export class FoldedLog<State extends Folding> {
     return this.#caughtUp();
   }
 
+  /** The state of current(); borrowed until the next await. */
+  async table(): Promise<State> {
+    return (await this.current()).state;
+  }
+
   /** What is in memory, however old. */
   known(): State {
     return this.#fold.topicId === this.#topicId() ? this.#fold.state : this.#newState();
+  }
+
+  /** As known(). If that is a second old, it is renewed for the next caller. */
+  recent(): State {
+    const now = this.#parts.world.monotonic();
+    if (now - this.#askedAt > recentMs) {
+      this.#askedAt = now;
+      this.current().catch(() => undefined);
+    }
+    return this.known();
+  }
+
+  /** Whether it is this node's turn to do what nobody asks for. */
+  get isLedHere(): boolean {
+    const { cluster, internals } = this.#parts.broker;
+    return cluster.leaderIdOf(this.#topic, 0) === internals.nodeId;
+  }
+
+  /** As write(), behind this node's earlier changes: side by side they would only undo each other's tries. */
+  change(decide: Decide<State>): Promise<boolean> {
+    const changed = this.#lastChange.then(() => this.write(decide));
+    this.#lastChange = changed.catch(() => undefined);
+    return changed;
+  }
+
+  /** Appends what is decided on the newest state, and makes the topic for it. False: that was nothing. */
+  async write(decide: Decide<State>): Promise<boolean> {
+    const { broker, world } = this.#parts;
+    for (let tries = 0; tries < triesMax; tries += 1) {
+      const { topicId, offset, state } = await this.current();
+      const records = this.encode(decide(state, offset));
+      if (records.length === 0) return false;
+      if (topicId === null) granted(await broker.internals.admin.internal(this.#topic));
+      else if (await this.append({ topicId, offset }, records)) return true;
+      else await sleep(world, world.random() * 10 * tries);
+    }
+    throw new Fault("overloaded", `Cannot change ${this.#topic}: others keep writing to it`);
   }
 
   /** Until there is a record at the offset, the signal aborts, or 10 s have passed. */
@@ -118,7 +167,7 @@ export class FoldedLog<State extends Folding> {
 
   async #catchUp(): Promise<Fold<State>> {
     const { broker, world } = this.#parts;
-    this.askedAt = world.monotonic();
+    this.#askedAt = world.monotonic();
     if (this.#topicId() === null) granted(await broker.cluster.catchUp());
     const topicId = this.#topicId();
     if (topicId === null) return (this.#fold = this.#empty(null));

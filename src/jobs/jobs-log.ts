@@ -3,10 +3,10 @@
 //
 // Promise: two nodes that both take themselves for the leader do no harm, for placements too are written at an expected offset.
 
-import { FoldedLog, type TextRecord } from "../broker/folded-log.ts";
+import { FoldedLog, type Decide, type TextRecord } from "../broker/folded-log.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { jobsTopic } from "../cluster/topic-names.ts";
-import { Fault, granted } from "../errors.ts";
+import { Fault } from "../errors.ts";
 import { sleep, type World } from "../world.ts";
 import type { JobName, JobsChange, JobSpec, NewJob, Specs } from "./job.ts";
 import type { JobKind } from "./kinds.ts";
@@ -27,9 +27,6 @@ const planMs = 1_000;
 const unfitMsMax = 15_000;
 /** So that one batch holds them. */
 const plannedJobsMax = 100;
-const triesMax = 50;
-
-type Decide = (table: JobTable, offset: number) => readonly TextRecord[];
 
 export class JobsLog {
   readonly #world: World;
@@ -102,17 +99,13 @@ export class JobsLog {
     while (!signal.aborted) {
       try {
         const { offset } = await this.#fold();
-        if (this.#leads) await this.#place();
+        if (this.#log.isLedHere) await this.#place();
         await this.#log.waitFor(offset, signal);
       } catch {
         // No topic yet, or no leader.
         await sleep(this.#world, planMs);
       }
     }
-  }
-
-  get #leads(): boolean {
-    return this.#broker.cluster.leaderIdOf(jobsTopic, 0) === this.#broker.internals.nodeId;
   }
 
   async #fold() {
@@ -124,31 +117,21 @@ export class JobsLog {
     return fold;
   }
 
-  async #store(jobs: readonly NewJob[], decide: Decide): Promise<void> {
+  async #store(jobs: readonly NewJob[], decide: Decide<JobTable>): Promise<void> {
     jobs.forEach(checkJob);
-    if (jobs.length > 0 && this.#broker.topics.named(jobsTopic) === null)
-      granted(await this.#broker.internals.admin.internal(jobsTopic));
     await this.#change(decide);
     // Else the leader does it within a second.
-    if (this.#leads) await this.#place().catch(() => undefined);
+    if (this.#log.isLedHere) await this.#place().catch(() => undefined);
   }
 
-  async #change(decide: Decide): Promise<void> {
-    for (let tries = 0; tries < triesMax; tries += 1) {
-      const { topicId, offset, state } = await this.#fold();
-      const records = this.#log.encode(decide(state, offset));
-      if (records.length === 0) return;
-      if (await this.#log.append({ topicId, offset }, records))
-        return void (await this.#fold().catch(() => undefined));
-      await sleep(this.#world, this.#world.random() * 10 * tries);
-    }
-    throw new Fault("overloaded", "Too many jobs are being changed at once");
+  async #change(decide: Decide<JobTable>): Promise<void> {
+    if (await this.#log.write(decide)) await this.#fold().catch(() => undefined);
   }
 
   async #planNowAndThen(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const nodes = this.#nodes();
-      if (this.#leads && plan(this.#log.known(), nodes).size > 0)
+      if (this.#log.isLedHere && plan(this.#log.known(), nodes).size > 0)
         await this.#place().catch(() => undefined);
       await sleep(this.#world, planMs);
     }

@@ -5,17 +5,16 @@
 import { FoldedLog } from "../broker/folded-log.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { subscriptionsTopic } from "../cluster/topic-names.ts";
-import { Fault, faultOf, granted } from "../errors.ts";
+import { Fault, faultOf } from "../errors.ts";
 import { forNobody, givenUp, rememberCaller } from "../leaving.ts";
 import { checkShare } from "../fair-share.ts";
 import { Semaphore } from "../semaphore.ts";
-import { pause, sleep, type World } from "../world.ts";
+import { pause, type World } from "../world.ts";
 import { SubscriptionTable, type Subscription } from "./subscription.ts";
 
 /** Every node has all of them in memory. */
 const subscriptionsMax = 20_000;
 const againMs = 500;
-const triesMax = 50;
 /** So that one batch of 1 MiB holds them, at three bytes a character. */
 const [changesMax, subscriptionCharsMax] = [16, 20_000];
 
@@ -85,35 +84,21 @@ export class SubscriptionLog {
   async #writeWaiting(): Promise<void> {
     const changes = this.#waiting.splice(0, changesMax);
     if (changes.length === 0) return;
+    let answers: readonly (() => void)[] = [];
     try {
-      for (let tries = 0; !(await this.#write(changes)); tries += 1) {
-        if (tries === triesMax)
-          throw new Fault("overloaded", "Too many subscriptions are being changed at once");
-        await sleep(this.#world, this.#world.random() * 10 * tries);
-      }
+      const isWritten = await this.#log.write(({ byName }) => {
+        const decided = decideAll(byName, changes);
+        answers = decided.answers;
+        return Array.from(decided.written, ([key, one]) => ({
+          key,
+          value: one && JSON.stringify(one),
+        }));
+      });
+      if (isWritten) await this.#fold().catch(() => undefined);
+      for (const answer of answers) answer();
     } catch (thrown) {
       for (const { reject } of changes) reject(thrown);
     }
-  }
-
-  /** False: nothing was written or answered, for the log has moved on. */
-  async #write(changes: readonly Change[]): Promise<boolean> {
-    const { topicId, offset, state } = await this.#fold();
-    const { written, answers } = decideAll(state.byName, changes);
-    const records = Array.from(written, ([key, one]) => ({
-      key,
-      value: one && JSON.stringify(one),
-    }));
-    if (records.length > 0 && topicId === null) {
-      granted(await this.#broker.internals.admin.internal(subscriptionsTopic));
-      return false;
-    }
-    if (records.length > 0) {
-      if (!(await this.#log.append({ topicId, offset }, this.#log.encode(records)))) return false;
-      await this.#fold().catch(() => undefined);
-    }
-    for (const answer of answers) answer();
-    return true;
   }
 
   async #fold() {

@@ -137,13 +137,13 @@ export class Appender {
     }
   }
 
-  #copyToken({ token, seqNum: at }: StreamEnd): Promise<void> {
+  #copyToken({ token, seqNum: at }: StreamEnd): Promise<boolean> {
     return this.#parts.catalog.change((table) => {
       const row = table.stream(this.#stream);
-      if (token === null || row?.topicId !== this.#stream.topicId) return null;
+      if (token === null || row?.topicId !== this.#stream.topicId) return [];
       return (row.fence?.at ?? -1) < at
-        ? streamRecord(row, { ...row, fence: { token, at } })
-        : null;
+        ? [streamRecord(row, { ...row, fence: { token, at } })]
+        : [];
     });
   }
 }

@@ -39,7 +39,7 @@ export class Basins {
       else if (mode === "create" || isDeepStrictEqual(before.config, config))
         outcome = { result: "noop", row: before };
       else outcome = { result: "updated", row: { ...before, config } };
-      return outcome.result === "noop" ? null : basinRecord(name, outcome.row);
+      return outcome.result === "noop" ? [] : [basinRecord(name, outcome.row)];
     });
     return outcome;
   }
@@ -49,7 +49,7 @@ export class Basins {
     await this.#catalog.change((table) => {
       const before = table.activeBasin(name);
       config = basinConfigOf(patched(before.config, patch));
-      return basinRecord(name, { ...before, config });
+      return [basinRecord(name, { ...before, config })];
     });
     return config;
   }
@@ -59,8 +59,8 @@ export class Basins {
     await this.#catalog.change((table) => {
       const before = table.basin(name);
       for (const stream of table.streams.get(name)?.keys() ?? []) check(stream);
-      if (before.deletedAt !== null) return null;
-      return basinRecord(name, { ...before, deletedAt: this.#world.now() });
+      if (before.deletedAt !== null) return [];
+      return [basinRecord(name, { ...before, deletedAt: this.#world.now() })];
     });
     await this.finishDeleting(name);
   }
@@ -71,7 +71,7 @@ export class Basins {
     for (const stream of Array.from(table.streams.get(name)?.values() ?? []))
       await this.#streams.delete(stream);
     await this.#catalog.change(({ basins, streams }) =>
-      basins.get(name)?.deletedAt && !streams.has(name) ? basinRecord(name, null) : null,
+      basins.get(name)?.deletedAt && !streams.has(name) ? [basinRecord(name, null)] : [],
     );
   }
 }

@@ -3,14 +3,12 @@
 //   key             value, as JSON
 //   BASIN           Basin
 //   BASIN/STREAM    Stream
-//
-// Promise: a change is written onto the very log that it was decided on. Methods reject with a Fault or an S2Error.
 
-import { FoldedLog, type TextRecord } from "../broker/folded-log.ts";
+import { FoldedLog, type Decide, type TextRecord } from "../broker/folded-log.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { s2Topic } from "../cluster/topic-names.ts";
 import { granted } from "../errors.ts";
-import { sleep, type World } from "../world.ts";
+import type { World } from "../world.ts";
 import type { BasinConfig, StreamConfig } from "./config.ts";
 import { s2Error } from "./errors.ts";
 
@@ -94,52 +92,22 @@ export const streamRecord = ({ basin, name }: StreamName, row: Stream | null): T
   value: row && JSON.stringify(row),
 });
 
-const triesMax = 50;
-const recentMs = 1_000;
-
 export class Catalog extends FoldedLog<CatalogTable> {
-  readonly #world: World;
   readonly #broker: LocalBroker;
-  #changing: Promise<unknown> = Promise.resolve();
 
   constructor(world: World, broker: LocalBroker) {
     super({ world, broker }, s2Topic, () => new CatalogTable());
-    this.#world = world;
     this.#broker = broker;
   }
 
-  /** With all that was committed before the call; borrowed until the next await. */
-  async table(): Promise<CatalogTable> {
-    return (await this.current()).state;
-  }
-
-  /** What is in memory. It is read anew each second, and nobody waits for that: records do not depend on this topic's leader. */
-  recent(): CatalogTable {
-    if (this.#world.monotonic() - this.askedAt > recentMs) this.current().catch(() => undefined);
-    return this.known();
-  }
-
-  /** Writes the record that `decide` gives (null: none). It is asked again when another node came first, and may throw. */
-  change(decide: (table: CatalogTable) => TextRecord | null): Promise<void> {
-    const changed = this.#changing.then(() => this.#change(decide));
-    this.#changing = changed.catch(() => undefined);
-    return changed;
-  }
-
-  async #change(decide: (table: CatalogTable) => TextRecord | null): Promise<void> {
-    for (let tries = 0; tries < triesMax; tries++) {
-      const fold = await this.current();
-      const { offset, topicId } = fold;
-      const record = decide(fold.state);
-      if (record === null) return;
-      if (topicId === null) {
-        granted(this.#broker.levels.refusal("S2's API", 3));
-        granted(await this.#broker.internals.admin.internal(s2Topic));
-      } else if (await this.append({ offset, topicId }, this.encode([record])))
-        // The record is written: a failure to read it back is the next reader's.
-        return void (await this.current().catch(() => undefined));
-      else await sleep(this.#world, tries * 4 * this.#world.random());
-    }
-    throw s2Error("transaction_conflict", "Too many changes at once; nothing was written");
+  /** recent() has it afterwards, unless that read fails. */
+  override async write(decide: Decide<CatalogTable>): Promise<boolean> {
+    const isWritten = await super.write((table, offset) => {
+      const records = decide(table, offset);
+      if (records.length > 0) granted(this.#broker.levels.refusal("S2's API", 3));
+      return records;
+    });
+    if (isWritten) await this.current().catch(() => undefined);
+    return isWritten;
   }
 }

@@ -20,7 +20,6 @@ const statuses = {
   basin_deletion_pending: 409,
   resource_already_exists: 409,
   stream_deletion_pending: 409,
-  transaction_conflict: 409,
   invalid: 422,
   rate_limited: 429,
   client_hangup: 499,

@@ -5,7 +5,6 @@
 import { Buffer } from "node:buffer";
 import { isDeepStrictEqual } from "node:util";
 import type { LocalBroker } from "../broker/local-broker.ts";
-import { s2Topic } from "../cluster/topic-names.ts";
 import type { CallResult, IncomingCall } from "../transport/calls.ts";
 import type { Timer, World } from "../world.ts";
 import { Basins } from "./basins.ts";
@@ -39,7 +38,7 @@ export class S2 {
    *  rejects: what fails is tried by the next one. */
   async sweep(): Promise<void> {
     this.streams.forgetDeleted();
-    if (this.#broker.cluster.leaderIdOf(s2Topic, 0) !== this.#broker.internals.nodeId) return;
+    if (!this.catalog.isLedHere) return;
     const table = await this.catalog.table().catch(() => null);
     for (const { name, deletedAt } of Array.from(table?.basins.values() ?? [])) {
       if (deletedAt !== null) await this.basins.finishDeleting(name).catch(() => undefined);
@@ -95,12 +94,10 @@ export class S2 {
   }
 
   /** false: the row has changed. It is as old as the sweep, which may have waited for many leaders. */
-  async #note(stream: Stream, news: Pick<Stream, "seenEmpty" | "empty">): Promise<boolean> {
-    let isSame = false;
-    await this.catalog.change((table) => {
-      isSame = isDeepStrictEqual(rowOf(table, stream), stream);
-      return isSame ? streamRecord(stream, { ...stream, ...news }) : null;
-    });
-    return isSame;
+  #note(stream: Stream, news: Pick<Stream, "seenEmpty" | "empty">): Promise<boolean> {
+    const noted = streamRecord(stream, { ...stream, ...news });
+    return this.catalog.change((table) =>
+      isDeepStrictEqual(rowOf(table, stream), stream) ? [noted] : [],
+    );
   }
 }

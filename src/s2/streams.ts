@@ -103,7 +103,7 @@ export class Streams {
       });
       if (!deleted.ok && deleted.code !== "unknown_topic_or_partition") granted(deleted);
     }
-    await catalog.change((table) => (rowOf(table, stream) ? streamRecord(stream, null) : null));
+    await catalog.change((table) => (rowOf(table, stream) ? [streamRecord(stream, null)] : []));
   }
 
   /** Lets go of what is kept for streams that are gone. */
@@ -125,7 +125,7 @@ export class Streams {
       // Only a row from before our topic is surely dead. Any other may be of a stream that was made after ours was deleted.
       const found = table.stream(name);
       other = found?.topicId === olderId ? rowOf(table, row) : found;
-      return other === undefined ? streamRecord(row, row) : null;
+      return other === undefined ? [streamRecord(row, row)] : [];
     });
     if (other !== undefined) return other;
     await this.#alignTopic(row);
@@ -160,7 +160,7 @@ export class Streams {
       if (before === undefined) throw unknownStream(stream);
       const config = streamConfigOf(table.activeBasin(stream.basin).config, given(before.config));
       row = { ...before, config };
-      return isDeepStrictEqual(config, before.config) ? null : streamRecord(row, row);
+      return isDeepStrictEqual(config, before.config) ? [] : [streamRecord(row, row)];
     });
     await this.#alignTopic(row);
     return row.config;

@@ -25,7 +25,7 @@ test("a creation that stalled does not replace the row of a later stream of its 
   spyOn(slow.catalog, "change").mockImplementationOnce(async (decide) => {
     await other.streams.delete((await other.streams.provision(name, how)).row);
     later = (await other.streams.provision(name, how)).row.topicId;
-    await change(decide);
+    return await change(decide);
   });
   await cluster.until(slow.streams.provision(name, how).catch(() => undefined));
   expect((await cluster.until(other.streams.current(name)))?.topicId).toBe(later);
@@ -54,6 +54,7 @@ test("a trim that stalled takes nothing from a later stream of its name", async 
   spyOn(slow.catalog, "change").mockImplementationOnce(async () => {
     await other.streams.delete((await other.streams.current(name))!);
     await append(other, [{ headers: [], body: Buffer.from("kept") }]);
+    return true;
   });
   await cluster.until(other.streams.provision(name, how));
   await cluster.until(

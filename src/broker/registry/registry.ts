@@ -80,13 +80,13 @@ export class Registry implements SchemaLookup {
 
   /** Has every change that was answered before the call, at whichever node. Rejects with a Fault without a leader. */
   async current(): Promise<RegistryState> {
-    return (await this.#log.current()).state;
+    return await this.#log.table();
   }
 
   /** For what never changes once it is there. Needs no leader if `pick` finds something in memory; if `subject` is
    *  given, something of that name: the same id may have come to it in another context. */
   async find(pick: (state: RegistryState) => Version | undefined, subject = "") {
-    const known = this.#log.known();
+    const known = this.#log.recent();
     const found = pick(known);
     const { name } = splitSubject(resolveAlias(known, subject));
     const isNamed = (one: Version) => name === "" || splitSubject(one.subject).name === name;
@@ -250,7 +250,7 @@ export class Registry implements SchemaLookup {
       if (growing.has(kind)) this.#checkRoom(fold.state, request!.subject);
       if (fold.topicId === null) return await this.#createTopic().then(() => null);
       await this.#checkWriter();
-      return (await this.#log.change(before, records)) ? { answer } : null;
+      return (await this.#log.appendChanges(before, records)) ? { answer } : null;
     } catch (thrown) {
       if (!(thrown instanceof RegistryError)) throw thrown;
       return fold.offset === before.offset ? { kind: thrown.kind, message: thrown.message } : null;

@@ -6,33 +6,18 @@ import { registryLimits } from "../../registry/limits.ts";
 import type { RegistryRecord } from "../../registry/records.ts";
 import { RegistryState } from "../../registry/state.ts";
 import { schemasTopic } from "../../registry/topic.ts";
-import type { World } from "../../world.ts";
 import { FoldedLog, type Fold, type FoldParts } from "../folded-log.ts";
 
-const refreshMs = 1_000;
 /** With one change: they share its batch. */
 const skipsMax = 100;
 
 export class SchemasLog extends FoldedLog<RegistryState> {
-  readonly #world: World;
-
   constructor(parts: FoldParts) {
     super(parts, schemasTopic, () => new RegistryState());
-    this.#world = parts.world;
-  }
-
-  /** What is in memory, without a wait. If that is old, it is renewed for the next caller. */
-  override known(): RegistryState {
-    const now = this.#world.monotonic();
-    if (now - this.askedAt > refreshMs) {
-      this.askedAt = now;
-      this.current().catch(() => undefined);
-    }
-    return super.known();
   }
 
   /** As append(). */
-  async change(
+  async appendChanges(
     fold: Readonly<Fold<RegistryState>>,
     changes: readonly RegistryRecord[],
   ): Promise<boolean> {
