@@ -1,4 +1,5 @@
-// An epoch that is too large for one commit, as when one row of a foreign key's right side has a million results.
+// An epoch that is too large for one commit, as when one row of a foreign key's right side has a million results, or that goes
+// to more topics or partitions than one commit may.
 //
 //   write its parts into the changelog -> write their number: now it counts -> commit each part, and delete it with that
 //
@@ -9,6 +10,7 @@ import { Buffer } from "node:buffer";
 import { pack } from "msgpackr";
 import type { AtomicRecord } from "../../../edge/client/client.ts";
 import { unpackPlain } from "../../dataflow/value-bytes.ts";
+import { limits } from "../../limits.ts";
 import { jsonRecord, tagged, tags, type ChangelogRecord } from "./changelog-format.ts";
 import type { Commit } from "./changelog.ts";
 
@@ -18,13 +20,29 @@ const partBytes = 4 * 1024 * 1024;
 
 const hugeKey = Uint8Array.of(tags.huge);
 
+/** How many of the outputs may share a commit, in which the changelog is a topic and a partition too. */
+export async function outputsMaxOf(
+  outputs: Commit["outputs"],
+  partitionsOf: (topic: string) => Promise<number>,
+): Promise<number> {
+  const byTopic = Map.groupBy(outputs, ({ topic }) => topic);
+  if (byTopic.size >= limits.commitTopicsMax) return limits.commitTopicsMax - 1;
+  if (outputs.length < limits.commitPartitionsMax) return Infinity;
+  const widths = Array.from(byTopic, async ([topic, own]) => {
+    const places = new Set(own.map(({ partition, key }) => partition ?? key));
+    return Math.min(places.size, await partitionsOf(topic));
+  });
+  const width = (await Promise.all(widths)).reduce((sum, one) => sum + one, 0);
+  return width < limits.commitPartitionsMax ? Infinity : limits.commitPartitionsMax - 1;
+}
+
 /** The commits that make the epoch count, in order. */
-export function* commitsOf(epoch: Commit): Generator<Commit, void> {
-  if (bytesOf(epoch) <= commitBytesMax) {
+export function* commitsOf(epoch: Commit, outputsMax: number): Generator<Commit, void> {
+  if (bytesOf(epoch) <= commitBytesMax && epoch.outputs.length <= outputsMax) {
     yield epoch;
     return;
   }
-  const parts = partsOf(epoch);
+  const parts = partsOf(epoch, outputsMax);
   for (const { key, part } of parts) yield { rows: [{ key, value: pack(part) }], outputs: [] };
   yield { rows: [jsonRecord(tags.huge, parts.length)], outputs: [] };
   yield* finishing(parts);
@@ -57,12 +75,12 @@ function* finishing(parts: readonly Part[]): Generator<Commit, void> {
   }
 }
 
-function partsOf({ rows, outputs }: Commit): Part[] {
+function partsOf({ rows, outputs }: Commit, outputsMax: number): Part[] {
   const parts: { rows: ChangelogRecord[]; outputs: AtomicRecord[] }[] = [];
   let bytes = Infinity;
   const partFor = (record: ChangelogRecord | AtomicRecord) => {
     bytes += sizeOf(record);
-    if (bytes > partBytes) {
+    if (bytes > partBytes || parts.at(-1)!.outputs.length === outputsMax) {
       parts.push({ rows: [], outputs: [] });
       bytes = sizeOf(record);
     }

@@ -3,7 +3,7 @@
 import type { RivuletError } from "../../../edge/client/client.ts";
 import type { InputRecord, OutputRecord } from "../../dataflow/ports.ts";
 import { Fault, messageOf } from "../../errors.ts";
-import { lacksTopic } from "../../jobs/client-errors.ts";
+import { findTopic, lacksTopic, unless } from "../../jobs/client-errors.ts";
 import { limits } from "../../limits.ts";
 import { absentInputs, positionsAfter } from "./absent-inputs.ts";
 import {
@@ -19,7 +19,7 @@ import { openChangelog, topicOrNew, type Changelog, type Commit } from "./change
 import { checkShape, type Shape } from "./compatibility.ts";
 import { Epochs, isOurs, placeOf, type Gathered } from "./epochs.ts";
 import { deadLetter, isRefusal, type Search } from "./failures.ts";
-import { bytesOf, commitsAfter, commitsOf } from "./huge-epoch.ts";
+import { bytesOf, commitsAfter, commitsOf, outputsMaxOf } from "./huge-epoch.ts";
 import { Progress } from "./progress.ts";
 import type { StateFile } from "./state-file.ts";
 import type { Task } from "./task.ts";
@@ -226,11 +226,20 @@ export class Ownership {
       heard,
     };
     const kept = [...own, jsonRecord(tags.end, end)];
+    const outputsMax = await outputsMaxOf(outputs, (topic) => this.#partitionsOf(topic));
     if ((await this.#task.mayGoOn?.()) === false) this.#task.signal.throwIfAborted();
     let offset = 0;
-    for (const commit of commitsOf({ rows: [...rows, ...kept], outputs }))
+    for (const commit of commitsOf({ rows: [...rows, ...kept], outputs }, outputsMax))
       offset = await this.#send(commit);
     this.#parts.file.acknowledged(kept, offset);
+  }
+
+  /** Of one that is missing or hidden: 1. */
+  async #partitionsOf(topic: string): Promise<number> {
+    const { client, world } = this.#task;
+    const limit = { ms: commitMsMax, signal: this.#parts.over };
+    const finding = withDeadline(world, limit, (signal) => findTopic(client, topic, { signal }));
+    return (await finding.catch(unless("topic_authorization_failed")))?.partitions ?? 1;
   }
 
   /** To give up on a node that hangs costs a new fence; the client would wait half a minute. */
