@@ -2,7 +2,7 @@
 //
 // Promise: batches are committed whole and in order; after a commit that failed, none.
 
-import type { AtomicRecord } from "../../../edge/client/client.ts";
+import { RivuletError, type AtomicRecord } from "../../../edge/client/client.ts";
 
 export interface EncodedBatch {
   readonly records: readonly AtomicRecord[];
@@ -11,7 +11,7 @@ export interface EncodedBatch {
   readonly committed: (() => void) | undefined;
 }
 
-/** Batches share a commit up to these; with one more of the largest it is still within the node's limits. */
+/** Batches share a commit up to these. Headers and partitions are not counted: a commit that the node finds too large is halved. */
 const shared = { records: 9_000, chars: 3 * 1024 * 1024, topics: 20 } as const;
 
 class Commit {
@@ -33,14 +33,19 @@ class Commit {
       this.#chars += lengthOf(key) + lengthOf(value);
     }
   }
-
-  /** With the last offset of each part of the source. */
-  records(): AtomicRecord[] {
-    const positions = this.batches.flatMap(({ position }) => position ?? []);
-    const last = new Map(positions.map((position) => [position.key, position]));
-    return [...this.batches.flatMap(({ records }) => records), ...last.values()];
-  }
 }
+
+/** With the last offset of each part of the source. */
+function recordsOf(batches: readonly EncodedBatch[]): AtomicRecord[] {
+  const positions = batches.flatMap(({ position }) => position ?? []);
+  const last = new Map(positions.map((position) => [position.key, position]));
+  return [...batches.flatMap(({ records }) => records), ...last.values()];
+}
+
+const mayBeTooLarge = (thrown: unknown): boolean =>
+  thrown instanceof RivuletError &&
+  thrown.sideEffects === "none" &&
+  [400, 413].includes(thrown.status);
 
 const lengthOf = (wire: unknown): number => (wire as string | null)?.length ?? 0;
 
@@ -76,17 +81,25 @@ export class CommitQueue {
     if (this.#failure !== null || this.#next.batches.length === 0) return;
     const commit = this.#next;
     this.#next = new Commit();
-    this.#underWay = this.#send(commit).then(() => this.#begin());
+    this.#underWay = this.#send(commit.batches).then(
+      () => this.#begin(),
+      (thrown: unknown) => {
+        [this.#underWay, this.#failure] = [null, { thrown }];
+        this.#failed();
+      },
+    );
   }
 
-  async #send(commit: Commit): Promise<void> {
+  async #send(batches: readonly EncodedBatch[]): Promise<void> {
     try {
-      const records = commit.records();
+      const records = recordsOf(batches);
       if (records.length > 0) await this.#commit(records);
-      for (const { committed } of commit.batches) committed?.();
     } catch (thrown) {
-      this.#failure = { thrown };
-      this.#failed();
+      const half = batches.length >> 1;
+      if (half === 0 || !mayBeTooLarge(thrown)) throw thrown;
+      await this.#send(batches.slice(0, half));
+      return await this.#send(batches.slice(half));
     }
+    for (const { committed } of batches) committed?.();
   }
 }
