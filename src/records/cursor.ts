@@ -30,6 +30,9 @@ export interface Cursor {
   readonly positions: readonly Position[];
 }
 
+/** So many fit into the URL of a read, whatever their offsets. */
+export const positionsPerReadMax = 1_000;
+
 const version = 1;
 const headBytes = 22;
 const sumAt = 18;

@@ -1,7 +1,8 @@
-// Reads the partitions of a sink's task: one long poll a topic, each one page ahead of the sink.
+// Reads the partitions of a sink's task: one long poll a topic (several for a very wide one), each one page ahead of the sink.
 
 import type { Client, Page } from "../../../edge/client/client.ts";
-import { CursorWriter } from "../../records/cursor.ts";
+import { portions } from "../../portions.ts";
+import { CursorWriter, positionsPerReadMax } from "../../records/cursor.ts";
 import type { Origin } from "../data.ts";
 import type { SinkPartition } from "../plugin.ts";
 import type { Letter } from "./dead-letters.ts";
@@ -37,7 +38,8 @@ export class SinkReader {
   constructor(client: Client, spans: Iterable<Span>, maxRecords: number) {
     this.#client = client;
     this.#maxRecords = maxRecords;
-    for (const span of spans) void this.#poll(span);
+    for (const span of spans)
+      for (const some of portions(span, positionsPerReadMax)) void this.#poll(some);
   }
 
   /** null: nothing came before wake(). Rejects as the read did. */

@@ -16,7 +16,8 @@ import { hasCode } from "../../jobs/client-errors.ts";
 import type { InputRecord } from "../../dataflow/ports.ts";
 import { Fault, messageOf } from "../../errors.ts";
 import { PageSize } from "../../page-size.ts";
-import { CursorWriter } from "../../records/cursor.ts";
+import { portions } from "../../portions.ts";
+import { CursorWriter, positionsPerReadMax } from "../../records/cursor.ts";
 import { pause, type World } from "../../world.ts";
 import { resetAdvice } from "./changelog-format.ts";
 import { withDeadline } from "./waiting.ts";
@@ -226,7 +227,7 @@ export class InputTopic {
 
   async #readNow(wanted: readonly InputPartition[]): Promise<void> {
     this.#isReading = true;
-    await this.#readTogether(wanted, { waitMs: 0, signal: this.#around.signal });
+    await Promise.all(this.#readAll(wanted, { waitMs: 0, signal: this.#around.signal }));
     this.#isReading = false;
     this.read();
   }
@@ -236,9 +237,14 @@ export class InputTopic {
     const waiting = { on, end: new AbortController() };
     this.#waiting = waiting;
     const signal = AbortSignal.any([waiting.end.signal, this.#around.signal]);
-    await this.#readTogether(on, { waitMs, signal });
+    await Promise.race(this.#readAll(on, { waitMs, signal }));
+    waiting.end.abort();
     if (this.#waiting === waiting) this.#waiting = null;
     this.read();
+  }
+
+  #readAll(wanted: readonly InputPartition[], how: How): Promise<void>[] {
+    return portions(wanted, positionsPerReadMax).map((some) => this.#readTogether(some, how));
   }
 
   async #readTogether(wanted: readonly InputPartition[], how: How): Promise<void> {
