@@ -136,6 +136,12 @@ export function groupErrorCode({ code }: Pick<Refusal, "code">): number {
   return codes[ofCoordinator[code] ?? code].kafka;
 }
 
+/** Of ListGroups and ListTransactions. There is no coordinator to look for again: Java gives up at 16, and repeats both at 14. */
+export function listErrorCode({ code }: Pick<Refusal, "code">): number {
+  const isElsewhere = (ofCoordinator[code] ?? code) === "not_coordinator";
+  return groupErrorCode({ code: isElsewhere ? "coordinator_load_in_progress" : code });
+}
+
 /** Of SyncGroup and Heartbeat. Kafka never says there that it is loading, and clients throw at that code. */
 export function memberErrorCode(refusal: Pick<Refusal, "code">): number {
   const isLoading = refusal.code === "coordinator_load_in_progress";

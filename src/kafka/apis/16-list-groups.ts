@@ -2,7 +2,7 @@
 
 import { api } from "../api.ts";
 import { shortList } from "../request-lists.ts";
-import { groupErrorCode } from "../errors.ts";
+import { listErrorCode } from "../errors.ts";
 import { array, int16, int32, list, string } from "../../schema/field.ts";
 import { theCluster } from "../../authorize.ts";
 
@@ -28,7 +28,7 @@ export const listGroups = api({
   },
   handle: async ({ statesFilter, typesFilter }, call) => {
     const groups = await call.services.groups.list();
-    if ("ok" in groups) return { errorCode: groupErrorCode(groups), groups: [] };
+    if ("ok" in groups) return { errorCode: listErrorCode(groups), groups: [] };
     const states = new Set(statesFilter.map((state) => state.toLowerCase()));
     const types = new Set(typesFilter.map((type) => type.toLowerCase()));
     const isWanted = ({ state, type }: (typeof groups)[number]): boolean =>

@@ -4,7 +4,7 @@ import type { ListedTransaction } from "../../broker/transactions.ts";
 import { refuse, type Refusal } from "../../errors.ts";
 import { api, type Call } from "../api.ts";
 import { longList, shortList } from "../request-lists.ts";
-import { groupErrorCode } from "../errors.ts";
+import { listErrorCode } from "../errors.ts";
 import { array, int16, int32, int64, list, string } from "../../schema/field.ts";
 
 export const listTransactions = api({
@@ -47,7 +47,7 @@ export const listTransactions = api({
     const all = await broker.transactions.list(where);
     const found =
       "ok" in all ? all : await matching(all.filter(isWanted), transactionalIdPattern ?? "", call);
-    if ("ok" in found) return { errorCode: groupErrorCode(found) };
+    if ("ok" in found) return { errorCode: listErrorCode(found) };
     return {
       errorCode: 0,
       unknownStateFilters: [...states].filter((state) => !kafkaStates.test(state)),
