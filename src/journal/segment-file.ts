@@ -87,7 +87,8 @@ export interface SegmentReader {
   find(span: number, place: BlockPlace, way: "indexed" | "scanned"): number | null;
   /** Number of the block behind this one. */
   next(id: number): number | null;
-  block(id: number): StoredBlock | null;
+  /** "glance": only where it lies as it should. A query that fails costs milliseconds. */
+  block(id: number, way?: "glance"): StoredBlock | null;
   /** What witnessOf() gave for the block; no bytes where that is lost. Null: an older build wrote the file, without any. */
   witness(id: number): Uint8Array | null;
   /** Of a block that was just read. False: a damaged link may have led into another one. Left out where no pages are read. */

@@ -199,7 +199,7 @@ function openSegment(
         return sqlReader(db, name).head();
       });
     },
-    block(id) {
+    block(id, way) {
       if (pages === null) {
         const root = queries.scalar(
           "SELECT CAST(rootpage AS NUMERIC) FROM attached.sqlite_schema WHERE name = 'block'",
@@ -207,8 +207,9 @@ function openSegment(
         pages = opening(path, () => new PageReader(path, Number(root ?? 1)));
       }
       const row = judged(() => pages!.block(id));
+      if (row !== null) return storedBlock(id, row);
       // Where the pages are not as they should be, SQL may still find it.
-      return row === null ? bySql.block(id) : storedBlock(id, row);
+      return way === "glance" ? null : bySql.block(id);
     },
     hasOwnPages: (id) => judged(() => pages!.hasOwnPages(id)),
     close() {

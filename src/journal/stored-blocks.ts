@@ -213,7 +213,7 @@ class RunReader {
     const backMax = Math.max(leafBlocks, this.#blocksUpTo(this.#run.firstIndex, id));
     // Counted apart: a damaged id may be so large that id - 1 equals it.
     for (let back = 1; back < id && back <= backMax; back++) {
-      const found = this.#block(id - back);
+      const found = this.#block(id - back, back);
       if (!("problem" in found) && endsBefore(found, place)) return found;
     }
     return null;
@@ -225,7 +225,7 @@ class RunReader {
     const idMax = id + Math.max(leafBlocks, this.#blocksUpTo(this.#run.lastIndex, id));
     for (let at: number | null = id + 1; at !== null;) {
       const from: number = at;
-      const found = this.#block(from);
+      const found = this.#block(from, from <= idMax ? from - id : 0);
       if (!("problem" in found) && !endsBefore(found, place)) return found;
       at = from < idMax ? from + 1 : attempt(() => this.#file?.next(from));
       // A damaged page may lead back.
@@ -248,8 +248,9 @@ class RunReader {
     return id === null ? { id, problem: "no block holds it" } : this.#block(id);
   }
 
-  #block(id: number): FoundBlock | Problem {
-    const found = attempt(() => this.#file?.block(id));
+  /** `steps`: into a hole. The queries that failed at its first blocks have had the whole file probed for EIO. */
+  #block(id: number, steps = 0): FoundBlock | Problem {
+    const found = attempt(() => this.#file?.block(id, steps > leafBlocks ? "glance" : undefined));
     if (found === null) return { id, problem: `block ${id} cannot be read` };
     const whole = found.sum === blockSum(this.#seed, found);
     // The block's sum does not tell where the heads end and the batches begin: only theirs does.

@@ -1,6 +1,6 @@
 // Damage to what ties a segment's pages together. Two logs share the file, with batches of the same sizes, offsets and terms.
 
-import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ import { pageBytes } from "../../src/journal/page-reader.ts";
 import type { BlockPlace } from "../../src/journal/segment-file.ts";
 import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
 import { writeSegments } from "../../src/journal/segment-job.ts";
-import { openSqlite } from "../../src/journal/sqlite.ts";
+import { Connection, openSqlite } from "../../src/journal/sqlite.ts";
 import { blocksOf, isDamage } from "../../src/journal/stored-blocks.ts";
 import { batchBytes, buildBatch } from "../../src/records/batch-builder.ts";
 import { splitBatches, stampBatch, stampMaxTimestamp } from "../../src/records/batch-layout.ts";
@@ -122,9 +122,15 @@ test("a hole of many leaves costs only its own blocks, wherever a read begins", 
       bytes.fill(0, leaf * pageBytes, (leaf + 1) * pageBytes);
   });
   const range = { firstIndex: lost[0].firstIndex, lastIndex: lost.at(-1)!.lastIndex };
-  for (const { firstIndex: index, firstOffset: offset } of [blocks[0][0], ...lost])
+  const starts = [lost[0], lost[15], lost.at(-1)!];
+  for (const { firstIndex: index, firstOffset: offset } of [blocks[0][0], ...starts])
     for (const place of [{ index }, { offset }])
       expect(read(0, place).filter(isDamage)).toMatchObject([range]);
+  // A query that fails costs milliseconds, and a hole may have thousands of blocks.
+  using queries = spyOn(Connection.prototype, "get");
+  read(0, { index: 1 });
+  const asked = queries.mock.calls.filter(([sql]) => sql.endsWith("FROM block WHERE id = ?"));
+  expect(new Set(asked.flatMap(([, ids]) => ids)).size).toBe(21);
 });
 
 test("a search by time is not late where the index passes over many blocks", () => {
