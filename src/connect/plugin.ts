@@ -48,7 +48,7 @@ export interface SourceContext<Config> extends ConnectorContext<Config> {
 }
 
 /** Committed whole, with its offset, or not at all; batches that come during a commit share the next. At most 10,000
- *  records and 8 MiB, for fewer than 1,000 partitions; none is fine, to move the offset. */
+ *  records and 8 MiB, for fewer than 100 topics and 1,000 partitions; none is fine, to move the offset. */
 export interface SourceBatch {
   readonly records: readonly ConnectRecord[];
   /** Where to go on behind these records. Left out: as before, so that they may come again. */
