@@ -116,6 +116,7 @@ export const limits = {
   tailPartitionsOfAllMax: 800,
   /** Bytes buffered for one slow tail. */
   tailBufferBytesMax: 256 * KiB,
+  /** Beside its cursor, which may also take what the headers leave of their room. */
   urlBytesMax: 16 * KiB,
   headerBytesMax: 64 * KiB,
   idempotencyKeysPerPartitionMax: 100_000,

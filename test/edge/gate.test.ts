@@ -1,6 +1,7 @@
 import { afterEach, describe, expect, test } from "bun:test";
 import type { Action, Resource } from "../../src/authorize.ts";
 import { limits } from "../../src/limits.ts";
+import { CursorWriter } from "../../src/records/cursor.ts";
 import { routes } from "../../edge/server/door.ts";
 import { stubSecurity } from "../security/stub-security.ts";
 import { openDoor, overriding, type DoorUnderTest } from "./harness.ts";
@@ -348,6 +349,17 @@ describe("sizes", () => {
     expect(
       (await door.ask("GET /livez", undefined, { x: "a".repeat(limits.headerBytesMax) })).status,
     ).toBe(431);
+  });
+
+  test("the cursor of the widest topic is not too long, and makes no room for more", async () => {
+    const door = await open();
+    const positions = Array.from({ length: limits.partitionsPerTopicMax }, (_, partition) => {
+      return { partition, offset: 2 ** 27 };
+    });
+    const cursor = new CursorWriter(crypto.randomUUID(), "all").write(positions);
+    const queries = [`cursor=${cursor}`, `last=1&before=${cursor}`, `cursor=a&key=${cursor}`];
+    const answers = queries.map((query) => door.ask(`GET /v1/topics/none/records?${query}`));
+    expect((await Promise.all(answers)).map(({ status }) => status)).toEqual([404, 404, 414]);
   });
 
   test("a body beyond the limit is 413, whatever it says of its length", async () => {
