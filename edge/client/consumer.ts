@@ -164,8 +164,8 @@ export class Consumer implements AsyncIterableIterator<ReadRecord, undefined> {
   /** The topic has more partitions than a tail follows: there are several from now on. Throws what says something else. */
   async #split(thrown: unknown): Promise<void> {
     if (!(thrown instanceof RivuletError)) throw thrown;
-    // 414: the names and the cursor together are too long for one URL.
-    const width = thrown.status === 414 ? this.#width : thrown.problem?.partitionsMax;
+    // The names and the cursor together are too long for one URL, or for a whole head.
+    const width = [414, 431].includes(thrown.status) ? this.#width : thrown.problem?.partitionsMax;
     if (width === undefined || this.#followed !== null) throw thrown;
     const [{ follower }] = this.#tails;
     const start = follower.cursor === null ? follower.from : { cursor: follower.cursor };

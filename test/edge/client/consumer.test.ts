@@ -414,16 +414,17 @@ describe("a topic of more partitions than one tail follows", () => {
   });
 
   test.each([
-    ["one", 1, Infinity],
-    ["more than a tail follows", 201, Infinity],
-    ["more than a URL holds", 400, 5_000],
+    ["one", 1, null],
+    ["more than a tail follows", 201, null],
+    ["more than a URL holds", 400, 414],
+    ["more than a head holds", 400, 431],
   ])(
     "goes on at its cursor with only the named partitions: %s",
-    async (_, length, urlMax) => {
+    async (_, length, status) => {
       await using broker = await startBroker();
       const client = connect(broker.url, {
         fetch: async (url, init) =>
-          url.length > urlMax ? new Response(null, { status: 414 }) : await fetch(url, init),
+          status && url.length > 5_000 ? new Response(null, { status }) : await fetch(url, init),
       });
       await client.admin.createTopic("wide", { partitions: 401 });
       await client.send("wide", { value: "old", partition: length });
