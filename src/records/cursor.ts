@@ -30,8 +30,8 @@ export interface Cursor {
   readonly positions: readonly Position[];
 }
 
-/** So many fit into the URL of a read, whatever their offsets. */
-export const positionsPerReadMax = 1_000;
+/** So many fit into the URL of a read and into the body of a commit, whatever their offsets and topics. */
+export const positionsPerRequestMax = 1_000;
 
 const version = 1;
 const headBytes = 22;

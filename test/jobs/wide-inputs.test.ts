@@ -1,10 +1,13 @@
-// Sinks and apps name their positions in a URL, and a topic may have 10,000 partitions.
+// Sinks and apps name their positions in a URL and in a commit, and a topic may have 10,000 partitions.
 
 import { expect, test } from "bun:test";
 import type { Client } from "../../edge/client/client.ts";
+import { alterOffsets } from "../../src/connect/runtime/alter-offsets.ts";
 import { SinkReader } from "../../src/connect/runtime/sink-reader.ts";
+import { SinkSession } from "../../src/connect/runtime/sink-task.ts";
 import { limits } from "../../src/limits.ts";
 import { InputTopic } from "../../src/streams/runtime/input-topic.ts";
+import { Progress } from "../../src/streams/runtime/progress.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 
 const topicId = "0b6c0b6c-0b6c-4b6c-8b6c-0b6c0b6c0b6c";
@@ -56,5 +59,64 @@ test("an app reads the widest topic by several cursors", async () => {
     );
     await topic.open();
     topic.read();
+  });
+});
+
+const longest = "t".repeat(limits.topicNameCharsMax);
+const places = offsets.map((offset, partition) => ({ topic: longest, partition, offset }));
+
+async function expectSmallCommits(commit: (client: Client) => Promise<unknown>): Promise<void> {
+  const commits: unknown[][] = [];
+  const take = async (body?: { offsets: unknown[] }) => void commits.push(body?.offsets ?? []);
+  await commit({
+    admin: {
+      describeTopic: async (name: string) => ({ name, topicId, partitions }),
+      listPartitions: async () => places.map((one) => ({ ...one, highWatermark: one.offset })),
+    },
+    raiseFence: async () => null,
+    read: async () => null,
+    ask: ({ body }: never) => take(body),
+    atomically: (_: unknown, how?: { offsets: never }) => take(how?.offsets),
+    async fetch(_: string, { body }: { body?: string }) {
+      await take(body && JSON.parse(body));
+      return Response.json({ items: body ? [] : places });
+    },
+  } as unknown as Client);
+  const lengths = commits.map((one) => JSON.stringify(one).length);
+  expect(Math.max(...lengths)).toBeLessThan(limits.adminBodyBytesMax - 1_024);
+  expect(commits.flat().length).toBe(partitions);
+}
+
+test("a sink commits the offsets of the widest topic in parts", async () => {
+  await expectSmallCommits(async (client) => {
+    const [world, { signal }] = [new VirtualWorld(1), new AbortController()];
+    const task = { client, world, signal, spec: { name: "a" }, raiseFence() {}, warn() {} };
+    const instance = {
+      raw: {
+        name: "a",
+        "connector.class": "any",
+        topics: longest,
+        "consumer.override.auto.offset.reset": "latest",
+      },
+      context: { name: "a", task: { index: 0, count: 1 } },
+      module: { open: () => Promise.reject("committed") },
+    };
+    const session = new SinkSession(task as never, instance as never, null as never);
+    expect(await session.run().catch(String)).toBe("committed");
+  });
+});
+
+test("one offset of a sink on the widest topic can be moved", async () => {
+  const partition = { kafka_topic: longest, kafka_partition: 0 };
+  const moves = [{ partition, offset: { kafka_offset: 1 } }];
+  const asked = { name: "a", spec: { type: "sink" } as never, tasks: 1, offsets: moves };
+  await expectSmallCommits((client) => alterOffsets(client, asked, 0));
+});
+
+test("an app tells its progress in the widest topic in parts", async () => {
+  await expectSmallCommits(async (client) => {
+    const [world, { signal }] = [new VirtualWorld(1), new AbortController()];
+    const parts = { client, world, signal, app: "a", repartitionTopics: [], warn() {} };
+    await new Progress(parts).tellLast({ [longest]: { topicId, offsets, times: [] } });
   });
 });

@@ -5,6 +5,7 @@
 import type { Client } from "../../../edge/client/client.ts";
 import { Fault } from "../../errors.ts";
 import { portions } from "../../portions.ts";
+import { positionsPerRequestMax } from "../../records/cursor.ts";
 import type { ConnectorOffset, Questions } from "../connector-spec.ts";
 import { placeOf } from "./assignment.ts";
 import { askGroup, groupOffsets, StoredOffsets } from "./offsets.ts";
@@ -48,11 +49,14 @@ async function moveGroup(client: Client, name: string, wanted: readonly Connecto
   const changes = wanted.map(placeIn);
   const changed = new Set(changes.map(placeOf));
   const kept = (await groupOffsets(client, name)).filter((one) => !changed.has(placeOf(one)));
-  const offsets = [...kept, ...changes].flatMap(({ topic, partition, offset }) =>
-    offset === null ? [] : { topic, partition, offset },
-  );
   const commit = async (): Promise<void> => {
-    if (offsets.length > 0) await askGroup(client, name, { method: "POST", body: { offsets } });
+    // The changes last and together: a refusal moves nothing.
+    for (const some of [...portions(kept, positionsPerRequestMax), changes]) {
+      const offsets = some.flatMap(({ topic, partition, offset }) =>
+        offset === null ? [] : { topic, partition, offset },
+      );
+      if (offsets.length > 0) await askGroup(client, name, { method: "POST", body: { offsets } });
+    }
   };
   // First, so that nothing is forgotten where an offset is refused.
   await commit();

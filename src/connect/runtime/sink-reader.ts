@@ -2,7 +2,7 @@
 
 import type { Client, Page } from "../../../edge/client/client.ts";
 import { portions } from "../../portions.ts";
-import { CursorWriter, positionsPerReadMax } from "../../records/cursor.ts";
+import { CursorWriter, positionsPerRequestMax } from "../../records/cursor.ts";
 import type { Origin } from "../data.ts";
 import type { SinkPartition } from "../plugin.ts";
 import type { Letter } from "./dead-letters.ts";
@@ -39,7 +39,7 @@ export class SinkReader {
     this.#client = client;
     this.#maxRecords = maxRecords;
     for (const span of spans)
-      for (const some of portions(span, positionsPerReadMax)) void this.#poll(some);
+      for (const some of portions(span, positionsPerRequestMax)) void this.#poll(some);
   }
 
   /** null: nothing came before wake(). Rejects as the read did. */

@@ -8,6 +8,8 @@
 
 import type { AtomicRecord, Fence } from "../../../edge/client/client.ts";
 import type { Task } from "../../jobs/task.ts";
+import { portions } from "../../portions.ts";
+import { positionsPerRequestMax } from "../../records/cursor.ts";
 import { parseConfig } from "../config.ts";
 import { groupOf, sinkSettings, type ConnectorSpec } from "../connector-spec.ts";
 import type { Origin } from "../data.ts";
@@ -154,9 +156,9 @@ export class SinkSession {
         return { topic, topicId, partition, offset: Math.min(offset, held.get(place) ?? Infinity) };
       },
     ).filter((one) => one.offset !== this.#committed.get(placeOf(one)));
-    if (offsets.length === 0) return;
     const group = groupOf(this.#task.spec.name);
-    await this.#task.client.atomically([], { fence, offsets: { group, offsets } });
+    for (const some of portions(offsets, positionsPerRequestMax))
+      await this.#task.client.atomically([], { fence, offsets: { group, offsets: some } });
     for (const one of offsets) this.#committed.set(placeOf(one), one.offset);
   }
 

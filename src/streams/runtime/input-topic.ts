@@ -17,7 +17,7 @@ import type { InputRecord } from "../../dataflow/ports.ts";
 import { Fault, messageOf } from "../../errors.ts";
 import { PageSize } from "../../page-size.ts";
 import { portions } from "../../portions.ts";
-import { CursorWriter, positionsPerReadMax } from "../../records/cursor.ts";
+import { CursorWriter, positionsPerRequestMax } from "../../records/cursor.ts";
 import { pause, type World } from "../../world.ts";
 import { resetAdvice } from "./changelog-format.ts";
 import { withDeadline } from "./waiting.ts";
@@ -244,7 +244,7 @@ export class InputTopic {
   }
 
   #readAll(wanted: readonly InputPartition[], how: How): Promise<void>[] {
-    return portions(wanted, positionsPerReadMax).map((some) => this.#readTogether(some, how));
+    return portions(wanted, positionsPerRequestMax).map((some) => this.#readTogether(some, how));
   }
 
   async #readTogether(wanted: readonly InputPartition[], how: How): Promise<void> {

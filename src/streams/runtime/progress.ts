@@ -3,6 +3,8 @@
 
 import type { Client } from "../../../edge/client/client.ts";
 import { messageOf } from "../../errors.ts";
+import { portions } from "../../portions.ts";
+import { positionsPerRequestMax } from "../../records/cursor.ts";
 import type { World } from "../../world.ts";
 import { namesOf, type Positions } from "./changelog-format.ts";
 import { withDeadline } from "./waiting.ts";
@@ -69,18 +71,14 @@ export class Progress {
     );
     const text = JSON.stringify(offsets);
     if (offsets.length === 0 || (text === this.#told && world.monotonic() < this.#renewAt)) return;
+    const path = `/v1/groups/${namesOf(app).lagGroup}/offsets`;
     try {
-      await withDeadline(world, { ms: patienceMs, signal }, async (limited) => {
-        await this.#purge(positions, limited);
-        const path = `/v1/groups/${namesOf(app).lagGroup}/offsets`;
-        await client.ask({
-          method: "POST",
-          path,
-          body: { offsets },
-          repeatable: true,
-          signal: limited,
+      for (const some of portions(offsets, positionsPerRequestMax))
+        await withDeadline(world, { ms: patienceMs, signal }, async (limited) => {
+          await this.#purge(positions, limited);
+          const body = { offsets: some };
+          await client.ask({ method: "POST", path, body, repeatable: true, signal: limited });
         });
-      });
       [this.#told, this.#renewAt] = [text, world.monotonic() + renewMs];
       warn("progress", null);
     } catch (error) {
