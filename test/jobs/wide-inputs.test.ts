@@ -1,6 +1,6 @@
 // Sinks and apps name their positions in a URL and in a commit, and a topic may have 10,000 partitions.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import type { Client } from "../../edge/client/client.ts";
 import { alterOffsets } from "../../src/connect/runtime/alter-offsets.ts";
 import { SinkReader } from "../../src/connect/runtime/sink-reader.ts";
@@ -34,32 +34,33 @@ test("a sink reads the widest topic by several cursors", async () => {
   await expectShortCursors((client) => new SinkReader(client, [span], 500));
 });
 
+async function readAsApp(client: Client, world = new VirtualWorld(1)): Promise<void> {
+  const position = { topicId, offsets, times: [] };
+  const { signal } = new AbortController();
+  const topic = new InputTopic(
+    {
+      name: "t",
+      from: "earliest",
+      position,
+      readsAgain: false,
+      isOwn: () => true,
+      async prepare() {},
+    },
+    { client, world, signal, tick: () => 1, changed() {}, failed() {}, warn() {} },
+  );
+  await topic.open();
+  topic.read();
+}
+
 test("an app reads the widest topic by several cursors", async () => {
-  await expectShortCursors(async (client) => {
-    const position = { topicId, offsets, times: [] };
-    const { signal } = new AbortController();
-    const topic = new InputTopic(
-      {
-        name: "t",
-        from: "earliest",
-        position,
-        readsAgain: false,
-        isOwn: () => true,
-        async prepare() {},
-      },
-      {
-        client,
-        world: new VirtualWorld(1),
-        signal,
-        tick: () => 1,
-        changed() {},
-        failed() {},
-        warn() {},
-      },
-    );
-    await topic.open();
-    topic.read();
-  });
+  await expectShortCursors(readAsApp);
+});
+
+test("an app does not take the widest topic for out of reach as soon as a narrow one", async () => {
+  const world = new VirtualWorld(1);
+  using timers = spyOn(world, "setTimer");
+  await expectShortCursors((client) => readAsApp(client, world));
+  expect(Math.min(...timers.mock.calls.map(([ms]) => ms))).toBe(50_000);
 });
 
 const longest = "t".repeat(limits.topicNameCharsMax);

@@ -125,8 +125,8 @@ export const pageBytes = { min: 64 * 1024, max: 4 * 1024 * 1024 };
 /** New partitions are noticed within so long. */
 const waitMs = 20_000;
 /** A partition that has not answered for so long beyond its wait is out of reach. Then the time doubles: its next record may
- *  be too large for the line. */
-const patienceMs = { first: 5_000, max: 30_000 };
+ *  be too large for the line. Thousands take longer from the disk, and asked alone they would overload the node. */
+const patienceMs = { first: 5_000, perPartition: 5, max: 30_000 };
 const againMs = 500;
 
 export class InputTopic {
@@ -141,7 +141,8 @@ export class InputTopic {
   #describedAt = -Infinity;
   #isDescribing = false;
   #isReading = false;
-  #waiting: { readonly on: readonly InputPartition[]; readonly end: AbortController } | null = null;
+  #waiting: { readonly on: ReadonlySet<InputPartition>; readonly end: AbortController } | null =
+    null;
 
   constructor(choice: TopicChoice, around: Surroundings) {
     this.name = choice.name;
@@ -181,7 +182,7 @@ export class InputTopic {
     if (this.#isReading) return;
     const empty = this.partitions.filter((one) => one.head === undefined && !one.isOutOfReach);
     if (empty.some((one) => one.endSeenTick < doubtTick)) this.#inBackground(this.#readNow(empty));
-    else if (empty.some((one) => this.#waiting?.on.includes(one) !== true))
+    else if (empty.some((one) => this.#waiting?.on.has(one) !== true))
       this.#inBackground(this.#waitOn(empty));
   }
 
@@ -234,7 +235,7 @@ export class InputTopic {
 
   async #waitOn(on: readonly InputPartition[]): Promise<void> {
     this.#waiting?.end.abort();
-    const waiting = { on, end: new AbortController() };
+    const waiting = { on: new Set(on), end: new AbortController() };
     this.#waiting = waiting;
     const signal = AbortSignal.any([waiting.end.signal, this.#around.signal]);
     await Promise.race(this.#readAll(on, { waitMs, signal }));
@@ -249,7 +250,8 @@ export class InputTopic {
 
   async #readTogether(wanted: readonly InputPartition[], how: How): Promise<void> {
     try {
-      await this.#page(wanted, how);
+      const ms = Math.max(patienceMs.first, this.partitions.length * patienceMs.perPartition);
+      await this.#page(wanted, how, ms);
     } catch (error) {
       if (how.signal.aborted) return;
       this.#throwIfLasting(error);
@@ -284,7 +286,7 @@ export class InputTopic {
     if (error instanceof RivuletError && [401, 403].includes(error.status)) throw error;
   }
 
-  async #page(wanted: readonly InputPartition[], how: How, ms = patienceMs.first): Promise<void> {
+  async #page(wanted: readonly InputPartition[], how: How, ms: number): Promise<void> {
     const { client, world } = this.#around;
     const share = wanted.length / this.partitions.length;
     const askedTick = this.#around.tick();
