@@ -31,10 +31,11 @@ export function refusedAtGate(
   );
 }
 
+const isLong = (url: string): boolean => url.length > limits.urlBytesMax;
+
 function tooLong(context: RequestContext): Refusal | null {
   // The cursor of a wide topic is longer, and the node takes back what it gave. The head as a whole is bounded.
   const { target } = context.request;
-  const isLong = (url: string): boolean => url.length > limits.urlBytesMax;
   if (isLong(target) && isLong(target.replace(/[?&](?:cursor|before)=[^&]*/, "")))
     return refuse("uri_too_long", `A URL may have ${limits.urlBytesMax} bytes beside its cursor`);
   let bytes = 0;
