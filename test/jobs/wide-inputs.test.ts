@@ -8,7 +8,7 @@ import { SinkSession } from "../../src/connect/runtime/sink-task.ts";
 import { limits } from "../../src/limits.ts";
 import { InputTopic } from "../../src/streams/runtime/input-topic.ts";
 import { Progress } from "../../src/streams/runtime/progress.ts";
-import { VirtualWorld } from "../world/virtual-world.ts";
+import { StillWorld, VirtualWorld } from "../world/virtual-world.ts";
 
 const topicId = "0b6c0b6c-0b6c-4b6c-8b6c-0b6c0b6c0b6c";
 const partitions = limits.partitionsPerTopicMax;
@@ -120,4 +120,35 @@ test("an app tells its progress in the widest topic in parts", async () => {
     const parts = { client, world, signal, app: "a", repartitionTopics: [], warn() {} };
     await new Progress(parts).tellLast({ [longest]: { topicId, offsets, times: [] } });
   });
+});
+
+test("an app purges a wide repartition topic to its last partition, and tells its lag meanwhile", async () => {
+  const world = new StillWorld();
+  const [purged, warnings] = [new Set<string>(), new Set<string | null>()];
+  const ask = async ({
+    method,
+    path,
+    signal,
+  }: {
+    method: string;
+    path: string;
+    signal: AbortSignal;
+  }) => {
+    signal.throwIfAborted();
+    if (method === "DELETE") purged.add(path.replace(/\?.*/, ""));
+    await world.advance(10);
+  };
+  const progress = new Progress({
+    client: { ask } as unknown as Client,
+    world,
+    app: "a",
+    repartitionTopics: ["r"],
+    signal: new AbortController().signal,
+    warn: (_, message) => warnings.add(message),
+  });
+  for (let offset = 1; offset <= 4; offset += 1) {
+    await progress.tellLast({ r: { topicId, offsets: Array(500).fill(offset), times: [] } });
+    await world.advance(30_000);
+  }
+  expect([purged.size, ...warnings]).toEqual([500, null]);
 });

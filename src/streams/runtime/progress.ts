@@ -30,6 +30,8 @@ export class Progress {
   #toldAt = -Infinity;
   #renewAt = 0;
   #purgedAt = -Infinity;
+  /** Paths that the last purge has not asked yet. */
+  readonly #purges: string[] = [];
   #underWay: Promise<void> | null = null;
 
   constructor(parts: ProgressParts) {
@@ -87,16 +89,21 @@ export class Progress {
     }
   }
 
-  /** By id: a task that slept through a reset would find a new topic under the name. */
+  /** By id: a task that slept through a reset would find a new topic under the name. A wide topic takes several calls. */
   async #purge(positions: Positions, signal: AbortSignal): Promise<void> {
     const { client, world, repartitionTopics } = this.#parts;
-    if (world.monotonic() - this.#purgedAt < purgeMs) return;
-    this.#purgedAt = world.monotonic();
-    for (const { topicId, offsets } of repartitionTopics.flatMap((name) => positions[name] ?? []))
-      for (const [partition, offset] of offsets.entries()) {
-        const path = `/v1/topic-ids/${topicId}/partitions/${partition}/records?before=${offset}`;
-        if (offset > 0)
-          await client.ask({ method: "DELETE", path, body: {}, repeatable: false, signal });
-      }
+    const began = world.monotonic();
+    if (this.#purges.length === 0 && began - this.#purgedAt >= purgeMs) {
+      this.#purgedAt = began;
+      for (const { topicId, offsets } of repartitionTopics.flatMap((name) => positions[name] ?? []))
+        for (const [partition, offset] of offsets.entries()) {
+          const path = `/v1/topic-ids/${topicId}/partitions/${partition}/records?before=${offset}`;
+          if (offset > 0) this.#purges.push(path);
+        }
+    }
+    while (this.#purges.length > 0 && world.monotonic() - began < patienceMs / 2) {
+      const path = this.#purges.shift()!;
+      await client.ask({ method: "DELETE", path, body: {}, repeatable: false, signal });
+    }
   }
 }
