@@ -136,7 +136,7 @@ test("an app purges a wide repartition topic to its last partition, and tells it
   }) => {
     signal.throwIfAborted();
     if (method === "DELETE") purged.add(path.replace(/\?.*/, ""));
-    await world.advance(10);
+    world.advance(10);
   };
   const progress = new Progress({
     client: { ask } as unknown as Client,
@@ -148,7 +148,7 @@ test("an app purges a wide repartition topic to its last partition, and tells it
   });
   for (let offset = 1; offset <= 4; offset += 1) {
     await progress.tellLast({ r: { topicId, offsets: Array(500).fill(offset), times: [] } });
-    await world.advance(30_000);
+    world.advance(30_000);
   }
   expect([purged.size, ...warnings]).toEqual([500, null]);
 });
