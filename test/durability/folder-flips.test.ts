@@ -22,7 +22,7 @@ import {
 import { startNodeProcess } from "./node-process.ts";
 import { seededRandom } from "./seeded-random.ts";
 
-/** Copies of each folder that are harmed in each way; together about 10 s. */
+/** Copies of each folder that are harmed in each way; a cut takes about 6 s. */
 const seeds = Number(process.env["SEEDS"] ?? 4);
 const firstSeed = Number(process.env["SEED"] ?? 1);
 const folderBytes = 4_000_000;
@@ -57,7 +57,7 @@ const harms = { flip: "with a flipped bit", cut: "with a file cut short" } as co
 for (const ending of endings) {
   for (const kind of ["flip", "cut"] as const) {
     describe(`the folder of a node that was ${ending}, ${harms[kind]}`, () => {
-      const patienceMs = 30_000 + seeds * 5_000;
+      const patienceMs = 30_000 + seeds * 15_000;
       test("damage is named or harmless, never served", () => run(ending, kind), patienceMs);
     });
   }
