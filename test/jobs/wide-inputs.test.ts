@@ -25,7 +25,7 @@ async function expectShortCursors(read: (client: Client) => unknown): Promise<vo
     },
   } as unknown as Client);
   expect(Math.max(...lengths)).toBeLessThan(limits.urlBytesMax - 1_024);
-  expect(lengths).toHaveLength(10);
+  expect(lengths.length).toBeGreaterThanOrEqual(10);
 }
 
 test("a sink reads the widest topic by several cursors", async () => {

@@ -4,7 +4,8 @@
 //   a read fails        -> each of its partitions is asked alone until it answers, so that one dead leader holds up no other
 //
 // Promise: each committed record is queued once, in order, however answers overlap. A partition is read only while its queue
-// is empty, which bounds the memory. Left to others: the order between partitions, and time (inputs.ts).
+// is short, and in small pages once the queues are full, which bounds the memory.
+// Left to others: the order between partitions, and time (inputs.ts).
 
 import {
   RivuletError,
@@ -13,79 +14,19 @@ import {
   type ReadRecord,
 } from "../../../edge/client/client.ts";
 import { hasCode } from "../../jobs/client-errors.ts";
-import type { InputRecord } from "../../dataflow/ports.ts";
 import { Fault, messageOf } from "../../errors.ts";
 import { PageSize } from "../../page-size.ts";
-import { portions } from "../../portions.ts";
-import { CursorWriter, positionsPerRequestMax } from "../../records/cursor.ts";
+import { CursorWriter } from "../../records/cursor.ts";
+import { Semaphore } from "../../semaphore.ts";
 import { pause, type World } from "../../world.ts";
 import { resetAdvice } from "./changelog-format.ts";
+import {
+  InputPartition,
+  PartitionGroup,
+  recordOverheadBytes,
+  type TimedRecord,
+} from "./input-partition.ts";
 import { withDeadline } from "./waiting.ts";
-
-export interface TimedRecord extends InputRecord {
-  /** What it counts for in stream time, ms; -1: nothing. */
-  time: number;
-}
-
-interface Start {
-  readonly offset: number;
-  readonly time: number;
-  readonly readsAgain: boolean;
-}
-
-export class InputPartition {
-  readonly topic: InputTopic;
-  readonly partition: number;
-  /** Behind the queue. -1: wherever the log starts. */
-  readOffset: number;
-  /** An earlier run had got so far; -1: it goes on where that one was. */
-  readonly againEnd: number;
-  /** When the last answer was asked for, if it reached the log's end; in the order of `Surroundings.tick`. -1: it did not. */
-  endSeenTick = -1;
-  /** When the queue came. */
-  arrivedTick = 0;
-  /** Since when nothing has come though the end was reached; monotonic ms. */
-  quietSince = Infinity;
-  isOutOfReach = false;
-  /** Since when records of other topics wait for it to come into reach; monotonic ms. */
-  awaitedSince: number | null = null;
-  /** Where committed records ended at the last answer; -1: none has come. */
-  endOffset = -1;
-  /** The highest time of a record that was taken, ms; -1: none was. */
-  time: number;
-  #queue: readonly TimedRecord[] = [];
-  #taken = 0;
-
-  constructor(topic: InputTopic, partition: number, at: Start) {
-    this.topic = topic;
-    this.partition = partition;
-    this.readOffset = at.readsAgain ? -1 : at.offset;
-    this.againEnd = at.readsAgain ? at.offset : -1;
-    this.time = at.time;
-  }
-
-  get head(): TimedRecord | undefined {
-    return this.#queue[this.#taken];
-  }
-
-  /** Of the first record that was not taken. */
-  get position(): number {
-    return this.head?.offset ?? this.readOffset;
-  }
-
-  /** `now`: monotonic ms. It was not read while it had a queue, so that time was no silence. */
-  take(now: number): void {
-    this.quietSince = Math.max(this.quietSince, now);
-    this.time = Math.max(this.time, this.head!.time);
-    this.#taken += 1;
-    if (this.#taken === this.#queue.length) [this.#queue, this.#taken] = [[], 0];
-  }
-
-  append(records: readonly TimedRecord[]): void {
-    this.#queue = [...this.#queue.slice(this.#taken), ...records];
-    this.#taken = 0;
-  }
-}
 
 /** How far a topic was dealt with; by partition. */
 export interface TopicPosition {
@@ -122,16 +63,28 @@ export interface TopicChoice {
 
 const pageRecords = 10_000;
 export const pageBytes = { min: 64 * 1024, max: 4 * 1024 * 1024 };
+/** Of a page, for each partition that it names: its bounds alone are a hundred. */
+const partitionBytesMin = 512;
+/** Of all queues. Beyond it a partition gets its share of that, and `pageMin` at least: each needs a record to compare with. */
+const queuedBytes = { max: 64 * 1024 * 1024, pageMin: 16 * 1024 };
+const behindPerPageMin = 16;
+const restRecordsMax = 100;
+/** A record costs its group's size, in the node and here; a group costs a request that waits. */
+const groupPartitionsMax = 250;
+/** Requests for partitions out of reach: thousands at once would overload the node that has just failed to answer one. */
+const loneReadsMax = 64;
 /** New partitions are noticed within so long. */
 const waitMs = 20_000;
 /** A partition that has not answered for so long beyond its wait is out of reach. Then the time doubles: its next record may
- *  be too large for the line. Thousands take longer from the disk, and asked alone they would overload the node. */
+ *  be too large for the line. Thousands take longer from the disk. */
 const patienceMs = { first: 5_000, perPartition: 5, max: 30_000 };
 const againMs = 500;
 
 export class InputTopic {
   readonly name: string;
   readonly partitions: InputPartition[] = [];
+  readonly groups: PartitionGroup[] = [];
+  readonly #loneReads = new Semaphore(loneReadsMax);
   readonly #choice: TopicChoice;
   readonly #around: Surroundings;
   readonly #size = new PageSize(pageBytes);
@@ -140,9 +93,6 @@ export class InputTopic {
   #partitionCount = 0;
   #describedAt = -Infinity;
   #isDescribing = false;
-  #isReading = false;
-  #waiting: { readonly on: ReadonlySet<InputPartition>; readonly end: AbortController } | null =
-    null;
 
   constructor(choice: TopicChoice, around: Surroundings) {
     this.name = choice.name;
@@ -157,9 +107,8 @@ export class InputTopic {
     await this.#describe();
     if (from === "earliest" || position !== undefined || this.#topicId === null) return;
     const ends = await client.read(this.name, { from: "latest", signal });
-    for (const one of this.partitions)
-      one.readOffset =
-        ends.partitions.find((end) => end.partition === one.partition)?.nextOffset ?? -1;
+    const offsets = new Map(ends.partitions.map((end) => [end.partition, end.nextOffset]));
+    for (const one of this.partitions) one.readOffset = offsets.get(one.partition) ?? -1;
   }
 
   get position(): TopicPosition | undefined {
@@ -172,18 +121,20 @@ export class InputTopic {
   }
 
   /** Asks for what is missing. `doubtTick`: an end that was seen before it is looked at again. */
-  read(doubtTick = 0): void {
+  read(doubtTick = 0, groups: readonly PartitionGroup[] = this.groups): void {
     const { world, signal } = this.#around;
     if (signal.aborted) return;
     const isDue =
       world.monotonic() - this.#describedAt > (this.#topicId === null ? againMs : waitMs);
     // Work that is done at once wakes the task, which would ask again and never let an answer in.
     if (isDue && !this.#isDescribing) this.#inBackground(this.#describe());
-    if (this.#isReading) return;
-    const empty = this.partitions.filter((one) => one.head === undefined && !one.isOutOfReach);
-    if (empty.some((one) => one.endSeenTick < doubtTick)) this.#inBackground(this.#readNow(empty));
-    else if (empty.some((one) => this.#waiting?.on.has(one) !== true))
-      this.#inBackground(this.#waitOn(empty));
+    for (const group of groups) {
+      if (group.isReading || group.heads.endSeenTick === Infinity) continue;
+      const wanted = wantedOf(group);
+      if (group.heads.endSeenTick < doubtTick) this.#inBackground(this.#readNow(group, wanted));
+      else if (wanted.some((one) => group.waiting?.on.has(one) !== true))
+        this.#inBackground(this.#waitOn(group, wanted));
+    }
   }
 
   #inBackground(work: Promise<void>): void {
@@ -222,30 +173,30 @@ export class InputTopic {
         time: position?.times[partition] ?? -1,
         readsAgain,
       };
-      if (isOwn(partition)) this.partitions.push(new InputPartition(this, partition, at));
+      if (!isOwn(partition)) continue;
+      if (this.partitions.length % groupPartitionsMax === 0) this.groups.push(new PartitionGroup());
+      const one = new InputPartition(this.groups.at(-1)!, partition, at);
+      this.partitions.push(one);
+      one.group.partitions.push(one);
+      one.group.changed();
     }
   }
 
-  async #readNow(wanted: readonly InputPartition[]): Promise<void> {
-    this.#isReading = true;
-    await Promise.all(this.#readAll(wanted, { waitMs: 0, signal: this.#around.signal }));
-    this.#isReading = false;
-    this.read();
+  async #readNow(group: PartitionGroup, wanted: readonly InputPartition[]): Promise<void> {
+    group.isReading = true;
+    await this.#readTogether(wanted, { waitMs: 0, signal: this.#around.signal });
+    group.isReading = false;
+    this.read(0, [group]);
   }
 
-  async #waitOn(on: readonly InputPartition[]): Promise<void> {
-    this.#waiting?.end.abort();
+  async #waitOn(group: PartitionGroup, on: readonly InputPartition[]): Promise<void> {
+    group.waiting?.end.abort();
     const waiting = { on: new Set(on), end: new AbortController() };
-    this.#waiting = waiting;
+    group.waiting = waiting;
     const signal = AbortSignal.any([waiting.end.signal, this.#around.signal]);
-    await Promise.race(this.#readAll(on, { waitMs, signal }));
-    waiting.end.abort();
-    if (this.#waiting === waiting) this.#waiting = null;
-    this.read();
-  }
-
-  #readAll(wanted: readonly InputPartition[], how: How): Promise<void>[] {
-    return portions(wanted, positionsPerRequestMax).map((some) => this.#readTogether(some, how));
+    await this.#readTogether(on, { waitMs, signal });
+    if (group.waiting === waiting) group.waiting = null;
+    this.read(0, [group]);
   }
 
   async #readTogether(wanted: readonly InputPartition[], how: How): Promise<void> {
@@ -263,21 +214,23 @@ export class InputTopic {
     const { signal, world } = this.#around;
     const name = `partition ${this.name}-${one.partition}`;
     [one.isOutOfReach, one.quietSince] = [true, Infinity];
+    one.group.changed();
     for (let ms = patienceMs.first; !signal.aborted; ms = Math.min(2 * ms, patienceMs.max)) {
       try {
-        await this.#page([one], { waitMs: 0, signal }, ms);
+        await this.#loneReads.run(() => this.#page([one], { waitMs: 0, signal }, ms));
         break;
       } catch (error) {
         this.#throwIfLasting(error);
         if (hasCode(error, "unknown_topic_or_partition")) await this.#describe();
         if (!signal.aborted)
-          this.#around.warn(name, `Cannot read ${name}: ${troubleOf(one, error)}`);
+          this.#around.warn(name, `Cannot read ${name}: ${troubleOf(this.name, one, error)}`);
         await pause(world, againMs, signal);
       }
     }
     [one.isOutOfReach, one.awaitedSince] = [false, null];
+    one.group.changed();
     this.#around.warn(name, null);
-    this.read();
+    this.read(0, [one.group]);
   }
 
   #throwIfLasting(error: unknown): void {
@@ -288,10 +241,10 @@ export class InputTopic {
 
   async #page(wanted: readonly InputPartition[], how: How, ms: number): Promise<void> {
     const { client, world } = this.#around;
-    const share = wanted.length / this.partitions.length;
     const askedTick = this.#around.tick();
     const askedAt = world.monotonic();
     const { bytes } = this.#size;
+    const size = this.#sizeFor(wanted.length);
     const positions = wanted.map(({ partition, readOffset }) => ({
       partition,
       offset: Math.max(0, readOffset),
@@ -303,8 +256,7 @@ export class InputTopic {
         (signal) =>
           client.read(this.name, {
             from: { cursor: new CursorWriter(this.#topicId!, "some").write(positions) },
-            maxRecords: Math.max(1_000, Math.floor(pageRecords * share)),
-            maxBytes: Math.floor(bytes * Math.max(1 / 16, share)),
+            ...size,
             waitMs: how.waitMs,
             signal,
           }),
@@ -321,6 +273,20 @@ export class InputTopic {
     }
   }
 
+  /** Of a page for so many partitions. One of them may get all of it. */
+  #sizeFor(count: number): { maxRecords: number; maxBytes: number } {
+    const { partitions } = this;
+    const free = partitions.reduce((left, one) => left - one.queuedBytes, queuedBytes.max);
+    const room = Math.max(free, queuedBytes.max / partitions.length, queuedBytes.pageMin);
+    const share = count / partitions.length;
+    const records = Math.max(1_000, pageRecords * share);
+    const bytes = Math.max(this.#size.bytes * Math.max(1 / 16, share), count * partitionBytesMin);
+    return {
+      maxRecords: Math.floor(Math.min(records, room / recordOverheadBytes)),
+      maxBytes: Math.floor(Math.min(bytes, room)),
+    };
+  }
+
   #take(
     page: Pick<Page, "partitions"> & { records: readonly TimedRecord[] },
     { wanted, askedTick }: { wanted: readonly InputPartition[]; askedTick: number },
@@ -334,6 +300,7 @@ export class InputTopic {
         lastStableOffset = highWatermark,
       } = bounds.get(one.partition)!;
       if (nextOffset < one.readOffset) continue;
+      one.group.changed();
       const fresh =
         records.get(one.partition)?.filter(({ offset }) => offset >= one.readOffset) ?? [];
       if (fresh.length > 0) {
@@ -371,11 +338,33 @@ export class InputTopic {
   }
 }
 
+/**
+ * Those with an empty queue, but of those that are behind no more than a page can serve: to name one costs the node as much as
+ * several records. A short rest goes along, else each of thousands would take a trip of its own when its queue runs out.
+ */
+function wantedOf({ partitions }: PartitionGroup): InputPartition[] {
+  let room = pageRecords;
+  const fits = ({ unread }: InputPartition): boolean =>
+    unread === 0 || (room -= Math.min(unread, pageRecords / behindPerPageMin)) >= 0;
+  const inReach = partitions.filter((one) => !one.isOutOfReach);
+  return [
+    ...inReach.filter((one) => one.head === undefined && fits(one)),
+    ...inReach.filter((one) => one.head !== undefined && isShortRest(one) && fits(one)),
+  ].sort((a, b) => a.partition - b.partition);
+}
+
+const isShortRest = (one: InputPartition): boolean =>
+  one.unread > 0 && one.unread <= restRecordsMax && one.queuedBytes < queuedBytes.pageMin;
+
 /** Nobody can move a task's position, so the log's advice to go on behind damage needs a way. */
-function troubleOf({ topic, partition, readOffset }: InputPartition, error: unknown): string {
+function troubleOf(
+  topic: string,
+  { partition, readOffset }: InputPartition,
+  error: unknown,
+): string {
   const next = Number((error as RivuletError).problem?.["nextOffset"]);
   if (!(hasCode(error, "storage_damaged") && next > readOffset)) return messageOf(error);
-  return `${messageOf(error)}. An app or a query does so once all records before that are deleted, for every reader: DELETE /v1/topics/${topic.name}/partitions/${partition}/records?before=${next}`;
+  return `${messageOf(error)}. An app or a query does so once all records before that are deleted, for every reader: DELETE /v1/topics/${topic}/partitions/${partition}/records?before=${next}`;
 }
 
 function timedOf(topic: string, record: ReadRecord): TimedRecord {

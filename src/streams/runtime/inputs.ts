@@ -10,11 +10,12 @@ import type { Registry, Source } from "../../dataflow/ports.ts";
 import type { World } from "../../world.ts";
 import type { Positions } from "./changelog-format.ts";
 import {
-  InputTopic,
+  idleMs,
   type InputPartition,
-  type Surroundings,
+  type PartitionGroup,
   type TimedRecord,
-} from "./input-topic.ts";
+} from "./input-partition.ts";
+import { InputTopic, type Surroundings } from "./input-topic.ts";
 import { registryOf } from "./registry-calls.ts";
 import { isMark, type Mark } from "./stream-time.ts";
 import { Bell } from "./waiting.ts";
@@ -39,8 +40,6 @@ export interface InputsOptions {
   readonly shards: number;
 }
 
-/** A partition that has been at its end for so long delays stream time by no more than that. */
-const idleMs = 1_000;
 /** For a partition out of reach: longer than a failover or a late page, which must not cost a join its rows. */
 const awaitMsMax = 30_000;
 /** A time further ahead of the clock is a mistake, and would close every window. */
@@ -98,12 +97,13 @@ export class Inputs {
     const first = this.#first();
     this.#isHeldUp = false;
     for (const topic of this.#topics) {
-      const doubtTick = first === null || first.topic === topic ? 0 : first.arrivedTick;
-      let isOpen = false;
+      const doubtTick = first === null || first.head!.topic === topic.name ? 0 : first.arrivedTick;
       // All are asked, so that the waits for them run side by side.
-      for (const one of topic.partitions) if (this.#waitsFor(one, doubtTick)) isOpen = true;
-      if (isOpen) topic.read(doubtTick);
-      this.#isHeldUp ||= isOpen;
+      for (const group of topic.groups) {
+        if (!this.#waitsFor(group, doubtTick)) continue;
+        topic.read(doubtTick, [group]);
+        this.#isHeldUp = true;
+      }
     }
     return this.#isHeldUp ? null : first;
   }
@@ -124,13 +124,12 @@ export class Inputs {
     let lowest = Infinity;
     let highest = -1;
     let isAnyIdle = false;
-    for (const { partitions } of this.#timed)
-      for (const one of partitions) {
-        const { head } = one;
-        const time = Math.max(one.time, head?.time ?? -1);
-        highest = Math.max(highest, time);
-        if (head === undefined && now - one.quietSince >= idleMs) isAnyIdle = true;
-        else lowest = Math.min(lowest, time);
+    for (const { groups } of this.#timed)
+      for (const group of groups) {
+        const times = group.timesAt(now);
+        lowest = Math.min(lowest, times.lowest);
+        highest = Math.max(highest, times.highest);
+        isAnyIdle ||= times.isAnyIdle;
       }
     const settled = this.#settle(highest, now);
     if (lowest === Infinity) return { time: highest, isIdle: true };
@@ -148,23 +147,26 @@ export class Inputs {
     return rises[0].time;
   }
 
-  #waitsFor(one: InputPartition, doubtTick: number): boolean {
-    if (one.head !== undefined || one.endSeenTick >= doubtTick) return false;
-    if (!one.isOutOfReach) return true;
-    if (doubtTick === 0) return false;
+  #waitsFor({ heads, partitions }: PartitionGroup, doubtTick: number): boolean {
+    let isAwaited = heads.endSeenTick < doubtTick;
+    if (doubtTick === 0 || !heads.isAnyOutOfReach) return isAwaited;
     const now = this.#options.world.monotonic();
-    one.awaitedSince ??= now;
-    return now - one.awaitedSince < awaitMsMax;
+    for (const one of partitions)
+      if (one.isOutOfReach && one.head === undefined && one.endSeenTick < doubtTick) {
+        one.awaitedSince ??= now;
+        isAwaited ||= now - one.awaitedSince < awaitMsMax;
+      }
+    return isAwaited;
   }
 
   #first(): InputPartition | null {
-    let [first, lowest] = [null as InputPartition | null, Infinity];
+    let first: InputPartition | null = null;
     for (const topic of this.#topics)
-      for (const one of topic.partitions) {
-        const { head } = one;
-        if (head === undefined) continue;
-        if (this.#globals.has(topic) || head.offset < one.againEnd) return one;
-        if (head.time < lowest) [first, lowest] = [one, head.time];
+      for (const group of topic.groups) {
+        const one = group.heads.first;
+        if (one === null) continue;
+        if (this.#globals.has(topic)) return one;
+        if (first === null || one.precedes(first)) first = one;
       }
     return first;
   }

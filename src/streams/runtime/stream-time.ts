@@ -10,7 +10,7 @@
 // before its topic has reached, and the stage behind it waits for that of every shard, idle or not.
 
 import type { OutputRecord } from "../../dataflow/ports.ts";
-import type { TimedRecord } from "./input-topic.ts";
+import type { TimedRecord } from "./input-partition.ts";
 
 export interface Mark {
   /** ms since the Unix epoch; -1: none yet. */

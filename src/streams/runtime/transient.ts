@@ -13,7 +13,7 @@ import { Fault } from "../../errors.ts";
 import type { World } from "../../world.ts";
 import type { Positions } from "./changelog-format.ts";
 import { epochRecordsMax, Epochs, type Processing } from "./epochs.ts";
-import type { InputPartition } from "./input-topic.ts";
+import type { InputPartition } from "./input-partition.ts";
 
 export interface TransientOptions extends Processing {
   readonly client: Client;

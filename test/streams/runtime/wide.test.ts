@@ -1,0 +1,104 @@
+// Inputs of many partitions, against a log that counts what it is asked.
+
+import { expect, test } from "bun:test";
+import type { Client } from "../../../edge/client/client.ts";
+import { Graph } from "../../../src/dataflow/graph.ts";
+import { readCursor } from "../../../src/records/cursor.ts";
+import { Inputs } from "../../../src/streams/runtime/inputs.ts";
+import { nextTurn, systemWorld } from "../../../src/world.ts";
+
+interface Shape {
+  readonly partitions: number;
+  /** Records in each; their times go round the partitions, the last one first. */
+  readonly each: number;
+  readonly value?: string;
+  /** Records that a partition gives before the next has its turn. */
+  readonly share: number;
+  /** Reads of several partitions fail, those of one hang. */
+  readonly isDown?: boolean;
+}
+
+type Asked = { from: { cursor: string }; maxRecords: number; maxBytes: number; waitMs: number };
+
+function pageOf({ partitions, each, value = "1", share }: Shape, asked: Asked) {
+  const bounds = readCursor(asked.from.cursor)!.positions.map(({ partition, offset }) => ({
+    partition,
+    nextOffset: offset,
+    highWatermark: each,
+  }));
+  const room = Math.min(asked.maxRecords, Math.ceil(asked.maxBytes / (100 + value.length)));
+  const records = [];
+  for (let before = -1; before < records.length;) {
+    before = records.length;
+    for (const one of bounds)
+      for (let n = 0; n < share && one.nextOffset < each && records.length < room; n++) {
+        const [partition, offset] = [one.partition, one.nextOffset++];
+        const timestamp = (offset + 1) * partitions - partition - 1;
+        records.push({ partition, offset, timestamp, headers: [], toJSON: () => ({ value }) });
+      }
+  }
+  return { records, partitions: bounds };
+}
+
+async function opened(shape: Shape) {
+  const stop = new AbortController();
+  const counts = { reads: 0, positions: 0, records: 0, hanging: 0 };
+  const topic = { topicId: crypto.randomUUID(), partitions: shape.partitions };
+  async function read(_: string, asked: Asked & { signal: AbortSignal }) {
+    const page = pageOf(shape, asked);
+    if (shape.isDown && page.partitions.length > 1) throw new Error("down");
+    if (shape.isDown || (asked.waitMs > 0 && page.records.length === 0)) {
+      counts.hanging += 1;
+      await new Promise((_, reject) => asked.signal.addEventListener("abort", reject));
+    }
+    counts.reads += 1;
+    counts.positions += page.partitions.length;
+    counts.records += page.records.length;
+    return page;
+  }
+  const inputs = new Inputs({
+    client: { admin: { describeTopic: () => topic }, read } as unknown as Client,
+    world: systemWorld,
+    signal: stop.signal,
+    warn: () => undefined,
+    graph: new Graph(),
+    topics: ["in"],
+    timedTopics: ["in"],
+    positions: {},
+    from: () => "earliest",
+    shard: 0,
+    shards: 1,
+  });
+  await inputs.open();
+  /** Takes so many records, and gives the first whose time, or the stream's, is not its number. */
+  async function firstOutOfOrder(count: number): Promise<number | null> {
+    for (let taken = 0; taken < count;) {
+      const next = inputs.peek();
+      if (next === null) await inputs.changed(60_000, stop.signal);
+      else if (next.head!.time !== taken || inputs.mark(0).time > taken++) return taken;
+      else next.take(0);
+    }
+    return null;
+  }
+  return { inputs, counts, firstOutOfOrder, [Symbol.dispose]: () => stop.abort() };
+}
+
+test("a short backlog in a thousand partitions comes in order of time, in few reads", async () => {
+  using wide = await opened({ partitions: 1_000, each: 20, share: 1 });
+  expect(await wide.firstOutOfOrder(20_000)).toBeNull();
+  expect(wide.counts.reads).toBeLessThan(40);
+});
+
+test("a long backlog in many partitions is not read ahead into all the memory there is", async () => {
+  using wide = await opened({ partitions: 500, each: 1e6, value: "v".repeat(5_000), share: 1e6 });
+  expect(await wide.firstOutOfOrder(1)).toBeNull();
+  expect(wide.counts.records * 5_000).toBeLessThan(140 * 2 ** 20);
+  expect(wide.counts.positions).toBeLessThan(500 * 20);
+});
+
+test("after a read of many partitions has failed, few are asked alone at once", async () => {
+  using wide = await opened({ partitions: 500, each: 0, share: 1, isDown: true });
+  wide.inputs.readAhead();
+  await nextTurn(systemWorld);
+  expect(wide.counts.hanging).toBe(64);
+});
