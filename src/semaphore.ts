@@ -13,12 +13,11 @@ export class Semaphore {
 
   /** The task's outcome. With a free place it begins before this returns. It may reject, but must not throw. */
   run<T>(task: () => Promise<T>): Promise<T> {
-    if (this.#free === 0)
-      return new Promise((resolve) => void this.#waiting.push(() => resolve(this.run(task))));
-    this.#free -= 1;
-    const outcome = task();
-    outcome.then(this.give, this.give);
-    return outcome;
+    return this.#enter(() => {
+      const outcome = task();
+      outcome.then(this.give, this.give);
+      return outcome;
+    });
   }
 
   /** As run(), but the task keeps its place until the promise of `leave` settles, be that before its end or after it. */
@@ -37,10 +36,7 @@ export class Semaphore {
 
   /** A place for a task that is no function. One that is free is taken before this returns. */
   take(): Promise<void> {
-    if (this.#free === 0)
-      return new Promise((resolve) => void this.#waiting.push(() => resolve(this.take())));
-    this.#free -= 1;
-    return Promise.resolve();
+    return this.#enter(() => Promise.resolve());
   }
 
   /** Once for each take(). */
@@ -48,4 +44,11 @@ export class Semaphore {
     this.#free += 1;
     this.#waiting.shift()?.();
   };
+
+  #enter<T>(begin: () => Promise<T>): Promise<T> {
+    if (this.#free === 0)
+      return new Promise((resolve) => void this.#waiting.push(() => resolve(this.#enter(begin))));
+    this.#free -= 1;
+    return begin();
+  }
 }
