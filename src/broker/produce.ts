@@ -53,7 +53,10 @@ export class Producing {
   /** Of batches that had to wait, in this turn of the event loop. */
   #lateChecks = 0;
   #idle: (() => void)[] = [];
-  /** Of batches that wait here behind their request's answer: the doors count them no longer, and their logs not yet. */
+  /** Slabs, with how many of their batches wait here behind their request's answer: the doors count those no longer, and their
+   *  logs not yet. The smallest keeps all of its slab, which is a request's whole frame at least. */
+  readonly #overdue = new Map<ArrayBufferLike, number>();
+  /** Of those slabs. */
   #overdueBytes = 0;
   readonly counters = { requests: 0, batches: 0, bytes: 0, refused: 0 };
   /** From a request to its answer. */
@@ -74,7 +77,7 @@ export class Producing {
       const pending = new PendingProduce(request, (ended) => {
         this.#timeouts.end(timeout);
         this.#underWay -= 1;
-        this.#overdueBytes += ended.heldBytes;
+        ended.held?.forEach((batch) => this.#countOverdue(batch, 1));
         answer(this.#produced(ended, began));
         if (this.#underWay === 0) for (const wake of this.#idle.splice(0)) wake();
       });
@@ -105,6 +108,13 @@ export class Producing {
     return verifying === null || this.#overdueBytes < 2 * bytesMax;
   }
 
+  #countOverdue({ bytes: { buffer } }: Slice, change: 1 | -1): void {
+    const before = this.#overdue.get(buffer) ?? 0;
+    if (before + change === 0) this.#overdue.delete(buffer);
+    else this.#overdue.set(buffer, before + change);
+    if (before === 0 || before + change === 0) this.#overdueBytes += change * buffer.byteLength;
+  }
+
   /** The request's batches, and those that its sender sends behind them, wait for the coordinator's answer. */
   #holdUntil(verifying: Promise<Verified | Refusal>, pending: PendingProduce): void {
     const sender = pending.request.sender ?? pending.request;
@@ -129,11 +139,10 @@ export class Producing {
     if (!(checked instanceof Promise)) return this.#submit(pending, at, checked);
     // Its request may be over before.
     append.batch.retain();
-    const { length } = append.batch.bytes;
-    pending.heldBytes += length;
+    const held = (pending.held ??= new Map()).set(at, append.batch);
     const end = (batch: Slice | Refusal): void => {
-      pending.heldBytes -= length;
-      if (pending.isEnded) this.#overdueBytes -= length;
+      held.delete(at);
+      if (pending.isEnded) this.#countOverdue(append.batch, -1);
       this.#submit(pending, at, batch);
       append.batch.release();
       if (this.#lines.get(sender) === line) this.#lines.delete(sender);
@@ -302,8 +311,8 @@ class PendingProduce implements Expiring {
   isWaitedFor = false;
   /** What its transaction's coordinator has said; null: it was not asked. */
   verified: Verified | Refusal | null = null;
-  /** Of its batches that have not been handed to their logs yet. */
-  heldBytes = 0;
+  /** Its batches that have not been handed to their logs yet, by place. null: none had to wait. */
+  held: Map<number, Slice> | null = null;
   isEnded = false;
   readonly #onEnd: (pending: PendingProduce) => void;
 

@@ -1,8 +1,9 @@
 // Transactions through whole brokers, in virtual time: single courses of events that seeds seldom draw.
 
-import { expect, spyOn, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { offsetsTopic } from "../../src/broker/coordinators.ts";
-import { privateSlice } from "../../src/bytes/slab-pool.ts";
+import { createSlabPool } from "../../src/bytes/slab-pool.ts";
+import { partOf } from "../../src/bytes/slab.ts";
 import { limits } from "../../src/limits.ts";
 import { logIndex } from "../../src/quantities.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
@@ -55,26 +56,30 @@ test("of two commits of an offset the later in the log wins, whenever their mark
   }
 });
 
-test("batches that have timed out take 64 MiB at most while their coordinator's disk hangs", async () => {
+test("batches that have timed out keep 64 MiB of frames at most while their coordinator's disk hangs", async () => {
   const { cluster, call, writerOf } = await started();
-  const writer = await writerOf("a");
+  const { producer } = await writerOf("a");
   must(await cluster.until(cluster.append(1, topic, ["plain"])));
-  const batch = privateSlice(transactionalBatch("a".repeat(500_000), writer.producer, 0));
-  const [retain, release] = [spyOn(batch, "retain"), spyOn(batch, "release")];
+  const slabs = createSlabPool();
   const transaction = { transactionalId: "a", version: 2 } as const;
   const how = { acks: "all", trusted: false, transaction, sender: {} } as const;
-  const appends = [{ topic, partition: 0, batch }];
-  const produce = (timeoutMs: number) =>
-    call(async ({ records }) => (await records.produce({ ...how, timeoutMs, appends }))[0]);
+  const produce = async (sequence: number, timeoutMs: number) => {
+    const bytes = transactionalBatch("a", producer, sequence);
+    const frame = slabs.allocate(limits.journalQueueBytesMax / 8);
+    frame.bytes.set(bytes);
+    const batch = partOf(frame, frame.bytes.subarray(0, bytes.length));
+    const request = { ...how, timeoutMs, appends: [{ topic, partition: 0, batch }] };
+    const produced = await call(async ({ records }) => (await records.produce(request))[0]);
+    frame.release();
+    return produced;
+  };
   cluster.node(1).diskMs.append = 5_000;
-  for (let i = 0; i < 80; i += 1) await produce(1);
-  const heldBytes = (retain.mock.calls.length - release.mock.calls.length) * batch.bytes.length;
-  expect(heldBytes).toBeLessThan(limits.journalQueueBytesMax + batch.bytes.length);
-  expect(await produce(1)).toMatchObject({ code: "overloaded", sideEffects: "none" });
+  for (let i = 0; i < 12; i += 1) await produce(0, 1);
+  expect(slabs.bytesInUse).toBe(limits.journalQueueBytesMax);
+  expect(await produce(0, 1)).toMatchObject({ code: "overloaded", sideEffects: "none" });
   cluster.node(1).diskMs.append = 0;
   await cluster.world.run(6_000);
-  appends[0] = { ...appends[0], batch: privateSlice(transactionalBatch("b", writer.producer, 1)) };
-  expect(await produce(1_000)).toMatchObject({ ok: true, baseOffset: 2 });
+  expect(await produce(1, 1_000)).toMatchObject({ ok: true, baseOffset: 2 });
 });
 
 test("pending offsets outlive a cut of the log and a restart, and go with their group", async () => {
