@@ -2,7 +2,7 @@
 //
 //   queue   [a 200 B][b 300 B][c 1 MiB] ...        entry 1 = a b        entry 2 = c        (1 MiB or one batch)
 //
-// Promise: a batch is copied at most once (not at all when it is alone in its entry); stamps lie outside the CRC;
+// Promise: a batch is copied at most once (not at all when it is in a slab and alone in its entry); stamps lie outside the CRC;
 // nothing is allocated per record. Left to others: which appends (appender.ts).
 
 import type { EntryDraft } from "../consensus/replica.ts";
@@ -64,11 +64,13 @@ export function dataDraft(
     maxTimestamp,
     timeMin,
     meta: encodeDataMeta(metaOf(appends), baseOffset),
-    batch: appends.length === 1 ? appends[0].batch.retain() : joined(appends, slabs),
+    batch: joined(appends, slabs),
   };
 }
 
+/** Always in a slab: the tail cache counts no other memory. */
 function joined(appends: readonly PendingAppend[], slabs: SlabPool): Slice {
+  if (appends.length === 1 && appends[0].batch.slab >= 0) return appends[0].batch.retain();
   const length = appends.reduce((sum, append) => sum + append.batch.bytes.length, 0);
   const slice = slabs.allocate(length, "cache");
   let at = 0;

@@ -4,11 +4,11 @@
 // cleaned down to exactly these. Tombstones last a moment and files are tiny, so that whoever was away needs a copy of
 // many pages. Left to others: what must hold (compaction/model.ts).
 
-import { privateSlice } from "../../../src/bytes/slab-pool.ts";
 import { Fault } from "../../../src/errors.ts";
 import type { Partition } from "../../../src/partition/partition.ts";
 import { eagerPolicy, keyedBatch, type Pair } from "../../compaction/keyed-log.ts";
 import { CompactionModel, recordsOf, type ModelRecord } from "../../compaction/model.ts";
+import { slabs } from "../../partition/batches.ts";
 import type { Stream } from "../../world/random.ts";
 import type { VirtualTime } from "../../world/virtual-time.ts";
 import { GroupInvariants } from "./group-invariants.ts";
@@ -92,8 +92,11 @@ export class Table {
       `k${random.below(random.pick([5, 60]))}`,
       random.chance(0.3) ? null : `v${random.below(1e6)}`,
     ]);
-    const batch = privateSlice(keyedBatch(pairs, { timestamp: Math.floor(time.wall) }));
+    const bytes = keyedBatch(pairs, { timestamp: Math.floor(time.wall) });
+    const batch = slabs.allocate(bytes.length);
+    batch.bytes.set(bytes);
     await partition.append({ batch, acks: "all" });
+    batch.release();
   }
 
   async #delete(partition: Partition): Promise<void> {
