@@ -440,7 +440,7 @@ function servicesOf(
     rebalancer: new Rebalancer(needs),
     admin,
     transactions,
-    producing: new Producing({ world, regions, topics, shutdown, large, transactions, schemas }),
+    producing: new Producing({ ...needs, regions, topics, shutdown, transactions, schemas }),
     fetching: new Fetching({ world, reads, regions, topics, room, shutdown, large }),
     offsets: new Offsets({ ...needs, topics }),
     sessions,

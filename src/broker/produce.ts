@@ -4,9 +4,11 @@
 // says sideEffects unknown, because it may still commit. Never rejects.
 // Left to others: conditions, idempotency, sequences, offsets, append time (the log), building batches (the doors).
 
+import { privateSlice } from "../bytes/slab-pool.ts";
 import type { Slice } from "../bytes/slab.ts";
 import { Durations } from "../durations.ts";
 import { refuse, refusalOf, type Refusal } from "../errors.ts";
+import type { Journal } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { clearHugeTimestamps, maxTimestampAt, stampMaxTimestamp } from "../records/batch-layout.ts";
 import { isTransactionData } from "../records/control-batch.ts";
@@ -29,6 +31,7 @@ import { refuseMirrored } from "../cluster/topic-owner.ts";
 
 export interface ProducingParts {
   readonly world: World;
+  readonly journal: Pick<Journal, "health">;
   readonly topics: Topics;
   readonly shutdown: Shutdown;
   readonly large: LargeBatches;
@@ -42,6 +45,9 @@ type Prepared = Slice | Refusal | Promise<Slice | Refusal>;
 
 /** A compressed batch takes up to a millisecond. */
 const lateChecksPerTurn = 16;
+
+/** A flush that takes longer holds batches up, ms. It is looked at as often. */
+const stallMs = 100;
 
 /** Own batches that cross regions are compressed from so many bytes on, if at most this share of them is left. */
 const crossing = { bytesMin: 4_096, shareMax: 0.8 };
@@ -58,6 +64,8 @@ export class Producing {
   readonly #overdue = new Map<ArrayBufferLike, number>();
   /** Of those slabs. */
   #overdueBytes = 0;
+  /** While the disk stalls, logs get copies: they count a batch's own bytes, and would keep its slab. */
+  #disk = { stalls: false, seenAt: -Infinity };
   readonly counters = { requests: 0, batches: 0, bytes: 0, refused: 0 };
   /** From a request to its answer. */
   readonly durations = new Durations();
@@ -73,6 +81,8 @@ export class Producing {
   produce(request: ProduceRequest): Promise<readonly Produced[]> {
     this.counters.requests += 1;
     const began = this.#parts.world.monotonic();
+    if (began - this.#disk.seenAt > stallMs)
+      this.#disk = { stalls: this.#parts.journal.health().oldestFlushMs > stallMs, seenAt: began };
     return new Promise((answer) => {
       const pending = new PendingProduce(request, (ended) => {
         this.#timeouts.end(timeout);
@@ -179,7 +189,7 @@ export class Producing {
     const stampTime = timestampType === "LogAppendTime";
     log.append(
       {
-        batch,
+        batch: this.#disk.stalls ? privateSlice(new Uint8Array(batch.bytes)) : batch,
         acks,
         conditions,
         idempotency,
