@@ -26,6 +26,7 @@ import { Fault, refuse, refusalOf, type Refusal } from "../errors.ts";
 import type { JournalHealth, ReplicaState } from "../journal/journal.ts";
 import { sleep, type World } from "../world.ts";
 import { placeOf, initialMembersOf, logIdOf, moveOf } from "./initial-members.ts";
+import { ClusterState } from "./cluster-state.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
 import { canTrade, Holes, holesIn, type HolesParts } from "./holes.ts";
 import { bestOf, isIntact, keptCopyOf } from "./lost-majority.ts";
@@ -296,8 +297,9 @@ export class Recovery {
     const members = [...new Set([...state.nodes.keys(), ...peers])];
     for (const other of members) {
       const copies = other !== nodeId && reachable(other) ? await this.#ask(other) : null;
-      if (copies === "late" && !isLed && reachable(other)) return slowSurvivor(other);
-      if (copies !== null && copies !== "late") told.set(other, copies);
+      if (copies === null) continue;
+      if (!("ok" in copies)) told.set(other, copies);
+      else if (!isLed && reachable(other)) return muteSurvivor(other, copies);
     }
     const witness = members.find((member) => told.get(member)?.isLed === true);
     if (!isLed && witness !== undefined) return ledElsewhere(witness);
@@ -351,16 +353,15 @@ export class Recovery {
     const diskTrouble = troubleOf(journal.health());
     if (controller.reachesLeader) return { ...own, diskTrouble, isLed: true };
     const read = await latestState(controller, journal);
-    const latest = read instanceof Fault ? null : read;
-    const named = logIdsOf(latest ?? controller.state);
+    const named = logIdsOf(read instanceof ClusterState ? read : controller.state);
     const elsewhere = named.filter((logId) => !own.copies.has(logId));
     if (read instanceof Fault)
       return { ...own, elsewhere, diskTrouble: diskTrouble ?? `fails a read (${read.message})` };
-    return { ...own, elsewhere, diskTrouble, lastNodeId: latest && lastNodeIdOf(latest) };
+    return { ...own, elsewhere, diskTrouble, lastNodeId: read && lastNodeIdOf(read) };
   }
 
-  /** Null: it is gone, starting or stopping, and so no survivor. */
-  async #ask(to: number): Promise<Copies | "late" | null> {
+  /** Null: it stops, or starts and does not know the verb yet, and so is no survivor. */
+  async #ask(to: number): Promise<Copies | Refusal | null> {
     const { calls } = this.#parts;
     try {
       const asked = { to, verb: verbs.copies, head: this.#isOrdering, timeoutMs: askMs };
@@ -369,7 +370,8 @@ export class Recovery {
       };
       return { ...told, copies: new Map(told.copies) };
     } catch (thrown) {
-      return thrown instanceof Fault && thrown.code === "request_timed_out" ? "late" : null;
+      const refusal = refusalOf(thrown);
+      return ["shutting_down", "invalid_request"].includes(refusal.code) ? null : refusal;
     }
   }
 
@@ -448,8 +450,8 @@ function otherSurvivors({ survivors: nodes }: RecoveryPlan, shown: readonly numb
 }
 
 /** Its answer may need its disk. To go on would give up what it alone has. */
-function slowSurvivor(nodeId: number): Refusal {
-  const detail = `Cannot recover: node ${nodeId} is running, but has not answered within ${askMs / 1_000} s. Run the command again; or stop that node, so that it counts as lost`;
+function muteSurvivor(nodeId: number, { detail: why }: Refusal): Refusal {
+  const detail = `Cannot recover: node ${nodeId} is running, but has not told what it has (${why}). Run the command again; or stop that node, so that it counts as lost`;
   return refuse("policy_violation", detail, { members: { nodeId } });
 }
 

@@ -354,3 +354,23 @@ test("a survivor that fails to read the end of its metadata is named, until it r
   read.mockRestore();
   must(await recover());
 });
+
+test("a running node that cannot be asked does not count as lost, unless it starts or stops", async () => {
+  const cluster = await BrokerCluster.of(5);
+  for (const lost of [3, 4, 5]) cluster.node(lost).crash();
+  await cluster.eventually("a leader to be missed", () =>
+    cluster.living.every(({ broker }) => !broker.controller.reachesLeader),
+  );
+  const { broker } = cluster.node(1);
+  const health = spyOn(cluster.node(2).broker.internals.journal, "health");
+  const planAfter = (code: Fault["code"]) => {
+    health.mockImplementation(() => {
+      throw new Fault(code, "Not now");
+    });
+    return cluster.until(broker.cluster.recoveryPlan());
+  };
+  for (const code of ["overloaded", "node_unreachable", "storage_failed"] as const)
+    expect(await planAfter(code)).toMatchObject({ ok: false, members: { nodeId: 2 } });
+  for (const code of ["shutting_down", "invalid_request"] as const)
+    expect(await planAfter(code)).toMatchObject({ survivors: [1] });
+});
