@@ -31,9 +31,10 @@ export interface AdminParts {
 const kind = "connector";
 const deadLetters = "errors.deadletterqueue.topic.name";
 const triesMax = 5;
-/** Settings that say whom a connector calls, and how it knows that it is that one. */
+/** Settings that say whom a connector calls, and how it knows that it is that one. And the separator of headers: whether one
+ *  spoils a stored header tells its letters, one by one. */
 const placeName =
-  /^connector\.class$|(^|[._-])(ur[il]s?|host(name)?s?|port|servers?|address|endpoint|ssl\w*|tls|connection\.string)($|[._-])/i;
+  /^(connector\.class|header\.separator)$|(^|[._-])(ur[il]s?|host(name)?s?|port|servers?|address|endpoint|ssl\w*|tls|connection\.string)($|[._-])/i;
 
 export class ConnectorAdmin {
   readonly #parts: AdminParts;
@@ -243,7 +244,7 @@ function unmasked(settings: RawConfig, before: StoredConnector | null): RawConfi
     (name) => placeName.test(name) && whole[name] !== stored[name],
   );
   if (moved === undefined) return whole;
-  const detail = `${moved} has changed, so ${masked.join(", ")} must be given anew: ${mask} holds for the same server alone`;
+  const detail = `${moved} has changed, so ${masked.join(", ")} must be given anew: ${mask} holds for the same server and use alone`;
   throw new Fault("invalid_config", detail);
 }
 

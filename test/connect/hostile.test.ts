@@ -45,6 +45,9 @@ test("a stored password goes to no other server, by its mask or sealed", async (
   expect(await preview("********")).toContain(anew);
   expect(await preview(seal("s3cret", folder.path))).toContain("not sealed");
   expect((await ask("PATCH /connectors/a/config", { topic: "u" })).status).toBe(200);
+  // Whether a separator spoils a stored header would tell its letters one by one.
+  const cut = await ask("PATCH /connectors/a/config", { "header.separator": ":s" });
+  expect(cut.text).toContain("header.separator has changed");
   expect((await create("..")).text).toContain("no URL could name it");
 });
 
