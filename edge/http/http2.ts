@@ -38,6 +38,11 @@ export function speakHttp2(
   const server = createServer({ settings });
   let session: ServerHttp2Session | undefined;
   let underWay = 0;
+  // A session that is closed leaves its socket to the caller, and one that keeps it in a pool never looks at it.
+  const rest = (): void => {
+    const waitMs = session?.closed === true ? waits.lingerMs : waits.idleMs;
+    if (underWay === 0) connection.dueAt = parts.now() + waitMs;
+  };
   server.on("session", (opened) => {
     session = opened;
     opened.on("error", () => undefined);
@@ -53,11 +58,15 @@ export function speakHttp2(
     parts.crowd.take(connection);
     const hasBody = (flags & constants.NGHTTP2_FLAG_END_STREAM) === 0;
     void new Exchange(stream, { parts, connection, headers, hasBody }).answer().finally(() => {
-      if (--underWay === 0) connection.dueAt = parts.now() + waits.idleMs;
+      underWay -= 1;
+      rest();
     });
   });
   server.emit("connection", paced(socket, parts, connection));
-  return () => session?.close();
+  return () => {
+    session?.close();
+    rest();
+  };
 }
 
 /** The socket, read piece by piece as the budget allows. Given the socket itself, the runtime parses all that has come at once:

@@ -79,6 +79,8 @@ export class Connection implements ListedConnection {
   #muted: Timer | null = null;
   /** Monotonic ms at which it has been silent for too long. */
   #silentAt: number;
+  /** Set once the node has ended its side. */
+  #goneAt: number | undefined;
 
   constructor(parts: ConnectionParts, wire: Wire) {
     this.#parts = parts;
@@ -116,7 +118,7 @@ export class Connection implements ListedConnection {
   get dueAt(): number {
     if (this.#session.isOver) return 0;
     const waits = this.#slots.length > 0 || this.#muted !== null || this.#inbox.waitsForRoom;
-    return waits ? Infinity : this.#silentAt;
+    return this.#goneAt ?? (waits ? Infinity : this.#silentAt);
   }
 
   /** Who has just changed its own password still gets the answer. */
@@ -182,7 +184,7 @@ export class Connection implements ListedConnection {
     for (const frame of this.#inbox.waiting.splice(0)) this.#inbox.release(frame);
     // A parked fetch tells what it has.
     this.#leaving.abort();
-    if (this.#isAnswered) this.#wire.end();
+    if (this.#isAnswered) this.#end();
   }
 
   /** Others need the room. */
@@ -399,7 +401,7 @@ export class Connection implements ListedConnection {
     else this.#next();
     this.#pace();
     const isDone = this.#isEnding || (this.#endedBy === "client" && !this.#inbox.hasMore);
-    if (isDone && this.#isAnswered) this.#wire.end();
+    if (isDone && this.#isAnswered) this.#end();
   }
 
   #send(): void {
@@ -436,9 +438,14 @@ export class Connection implements ListedConnection {
 
   #close(): void {
     this.#endedBy ??= "node";
-    this.#silentAt = this.#parts.now() + lingerMs;
-    this.#wire.end();
+    this.#end();
     this.closed();
+  }
+
+  /** Under TLS and on Deno the socket stays until the client closes its side, which an idle one never does. */
+  #end(): void {
+    this.#goneAt ??= this.#parts.now() + lingerMs;
+    this.#wire.end();
   }
 
   #say(level: "warn" | "error", message: string, facts: object): void {

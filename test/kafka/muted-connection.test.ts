@@ -32,7 +32,7 @@ const write = (acks = 0, version = 12) =>
 const login = requestBytes(handshake("OAUTHBEARER"));
 
 /** Logged in for 15 s, with three writes sent. Each write uses 10 s of the quota; `served` has the second of each. */
-async function open(tokenMs = Infinity) {
+async function open(tokenMs = Infinity, end?: () => void) {
   const world = new VirtualWorld(1);
   const start = world.monotonic();
   const security = new Security({ world, auth: { mode: "on" } });
@@ -97,7 +97,7 @@ async function open(tokenMs = Infinity) {
       pause: ignore,
       resume: ignore,
       shutdown: ignore,
-      end: close,
+      end: end ?? close,
       terminate: close,
     },
   );
@@ -149,6 +149,13 @@ for (const state of ["open", "closed"])
       expect([served, held()]).toEqual([[0], 0]);
     },
   );
+
+test("a port that closes does not wait long for a client to close its side", async () => {
+  const { world, table, held } = await open(Infinity, ignore);
+  table.finish();
+  await world.run(3_500);
+  expect(held()).toBe(0);
+});
 
 test("a port that closes ends a connection whose next request is half there", async () => {
   const { table, send, held } = await open();

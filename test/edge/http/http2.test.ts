@@ -2,7 +2,9 @@
 
 import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { connect, constants } from "node:http2";
+import { connect as connectTcp } from "node:net";
 import { speakHttp2 } from "../../../edge/http/http2.ts";
 import { HttpServer } from "../../../edge/http/server.ts";
 import { onNode } from "../../../src/sockets/listen.ts";
@@ -138,4 +140,30 @@ test.each([
   session.destroy();
   await server.stop(0);
   expect([signals.length, open]).toEqual([8, 3]);
+});
+
+test("a stop does not wait for an idle caller to close its side", async () => {
+  const waitedMs: number[] = [];
+  const server = new HttpServer({
+    listen: await onNode({ hostname: "127.0.0.1", port: 0, allowHalfOpen: true }),
+    world: {
+      ...systemWorld,
+      monotonic: () => systemWorld.monotonic() * 20,
+      setTimer: (ms, work) =>
+        systemWorld.setTimer(ms / 20, () => {
+          waitedMs.push(ms);
+          work();
+        }),
+    },
+    connectionsMax: 10,
+    heldBytesMax: 1e9,
+    speakHttp2,
+    answer: () => ({ status: 200, headers: {}, body: null }),
+  });
+  const socket = connectTcp({ host: "127.0.0.1", port: server.port, allowHalfOpen: true });
+  socket.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0");
+  await once(socket, "data");
+  await server.stop(30_000);
+  socket.destroy();
+  expect(waitedMs).not.toContain(30_000);
 });
