@@ -72,6 +72,12 @@ test("lists and ALL leave out what the caller may not see", async () => {
   expect(await sqlAt(node.url, node.admin).rows("SHOW QUERIES")).toHaveLength(1);
 });
 
+test("a command's status does not tell of a type that the caller may not see", async () => {
+  const line = "GET /compat/ksql/status/type/SECRET/create";
+  const answers = await Promise.all([node.admin, eve].map((key) => node.send(key, line)));
+  expect(answers.map(({ status }) => status)).toEqual([200, 404]);
+});
+
 test("who may see a source can neither read it, nor copy it, nor stop its query", async () => {
   for (const topic of ["orders", "REVENUE"]) await node.allow("bob", "describe", "topic", topic);
   for (const topic of ["bob*", "sql.bob*", "view.bob*"])
@@ -95,6 +101,12 @@ test("who may see a source can neither read it, nor copy it, nor stop its query"
   await sqlAt(node.url, node.admin).rows("INSERT INTO orders VALUES ('a', 1)");
   await bob.until("SELECT n FROM bobs", [[1]]);
 }, 60_000);
+
+test("only a text names a query to close", async () => {
+  await node.send(eve, "POST /compat/ksql/query", { ksql: "SELECT * FROM orders;" });
+  const body = { queryId: { toString: 1 } };
+  expect((await node.send(eve, "POST /compat/ksql/close-query", body)).status).toBe(400);
+});
 
 test("a push query ends with its caller's key", async () => {
   await node.allow("cat", "read", "topic", "orders");

@@ -81,7 +81,7 @@ export function queryStream(call: RouteContext): Promise<HttpAnswer> {
 /** At the node that runs it, by whoever began it. */
 export async function closeQuery(call: RouteContext): Promise<object> {
   const { queryId } = await bodyOf(call);
-  const found = running.get(call.services)?.get(String(queryId));
+  const found = running.get(call.services)?.get(queryId as string);
   if (found?.call.caller.principal !== call.caller.principal)
     throw new Fault("invalid_request", "This node runs no query of yours with that id");
   found.end();

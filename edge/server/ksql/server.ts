@@ -3,7 +3,7 @@
 import { Fault } from "../../../src/errors.ts";
 import { showsSource } from "../../../src/sql/server/rights.ts";
 import { checkName } from "../../../src/sql/server/settings.ts";
-import { StoredCatalogue } from "../../../src/sql/server/stored-catalogue.ts";
+import { aclNameOf, StoredCatalogue } from "../../../src/sql/server/stored-catalogue.ts";
 import type { RouteContext } from "../route-context.ts";
 import { ScriptCall } from "../sql/script-call.ts";
 
@@ -59,7 +59,9 @@ export async function commandStatus(call: RouteContext): Promise<object> {
   const bare = new URLSearchParams(`name=${name}`).get("name")!.replaceAll("`", "");
   const source = sources.get(bare);
   const exists =
-    kind === "type" ? types.has(bare) : source !== undefined && showsSource(rights, source);
+    kind === "type"
+      ? types.has(bare) && rights.may("describe", aclNameOf(bare))
+      : source !== undefined && showsSource(rights, source);
   if (action === "execute" || (action !== undefined && exists === (action !== "drop")))
     return { status: "SUCCESS", message: "Done" };
   throw new Fault("not_found", "Command not found");
