@@ -44,6 +44,28 @@ test("the balance stays, no exchange or move would gain, and a second run change
   );
 });
 
+test("nobody is left idle beside a member that has two partitions after an exchange", () => {
+  const places: Record<string, string[]> = { a: ["eu"], b: ["eu", "ap", "us"] };
+  const sizes = new Map(Object.entries(places).map(([topic, { length }]) => [topic, length]));
+  const members = ["us a b", "eu a b", "us a", "eu b"].map((said, at) => {
+    const [region, ...topics] = said.split(" ");
+    return {
+      memberId: `m${at}`,
+      instanceId: null,
+      region,
+      topics: new Set(topics),
+      had: new Map(),
+    };
+  });
+  const assignment = uniform(members, sizes, (topic, p) => [places[topic][p]]);
+  expect(Array.from(assignment.values(), (shares) => [...shares].join(" "))).toEqual([
+    "b,2",
+    "b,0",
+    "a,0",
+    "b,1",
+  ]);
+});
+
 test("a group follows replicas that have moved at the second sweep", () => {
   const club = new Club({ orders: 2 }, { sweepIntervalMs: 10_000 });
   const places = [["us"], ["eu"]];

@@ -99,10 +99,20 @@ export function uniform(
   for (const [takers, own] of Map.groupBy(topics, ([topicId]) => wanted.get(topicId)))
     if (takers !== undefined) spread(takers, own);
   if (!isEqual) even(loads, wanted);
-  const balanced = new Map(
-    loads.map(({ subscriber, shares }) => [subscriber.memberId, sorted(shares)]),
-  );
-  return regionsOf === undefined ? balanced : nearer(balanced, inOrder(subscribers), regionsOf);
+  const members = loads.map(({ subscriber }) => subscriber);
+  for (;;) {
+    const balanced = new Map(loads.map((load) => [load.subscriber.memberId, sorted(load.shares)]));
+    const near = regionsOf === undefined ? balanced : nearer(balanced, members, regionsOf);
+    if (isEqual || near === balanced) return near;
+    // An exchange may hand a topic to a member that has two more than another of its takers.
+    for (const load of loads) {
+      load.shares.clear();
+      load.count = 0;
+      for (const [topicId, partitions] of near.get(load.subscriber.memberId)!)
+        for (const partition of partitions) give(load, topicId, partition);
+    }
+    if (!even(loads, wanted)) return near;
+  }
 }
 
 /** Who wants each topic that anybody wants. Topics with the same takers share one list. */
@@ -199,10 +209,10 @@ function spread(takers: readonly Load[], free: Iterable<[string, readonly number
 }
 
 /** Moves partitions from who has most to who has at least two less and wants them, until there is none. Each move makes
- *  the squares of what they have smaller in sum, so it ends. */
-function even(loads: readonly Load[], wanted: ReadonlyMap<string, readonly Load[]>): void {
-  for (let moved = true; moved;) {
-    moved = false;
+ *  the squares of what they have smaller in sum, so it ends. Whether any moved. */
+function even(loads: readonly Load[], wanted: ReadonlyMap<string, readonly Load[]>): boolean {
+  for (let isFirst = true; ; isFirst = false) {
+    let moved = false;
     // Exact in the last round, where nothing moves.
     const known = new Map<readonly Load[], Least>();
     for (const from of loads.toSorted((a, b) => b.count - a.count))
@@ -219,6 +229,7 @@ function even(loads: readonly Load[], wanted: ReadonlyMap<string, readonly Load[
           moved = true;
         }
       }
+    if (!moved) return !isFirst;
   }
 }
 
