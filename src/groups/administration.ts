@@ -21,7 +21,7 @@ import {
   type MemberState,
   type TopicPartitions,
 } from "./group-state.ts";
-import { pendingOf, pendingRecordsOf } from "./pending-offsets.ts";
+import { isStored, pendingOf, pendingRecordsOf } from "./pending-offsets.ts";
 import type { GroupRecord } from "./record-types.ts";
 import type {
   AnswerOf,
@@ -114,7 +114,7 @@ export function describeGroup(
   const state = groupState(turn.states, groupId);
   if (state?.type === "consumer") return { ok: true, ...describedConsumer(turn, groupId, state) };
   const classic = classicGroupOf(turn, groupId);
-  if ((classic ?? offsetsState(turn.states, groupId)) === undefined) return notFound(groupId);
+  if (!classic && !isStored(turn.states, groupId)) return notFound(groupId);
   return { ok: true, ...describedClassic(turn, classic ?? new ClassicGroup(groupId)) };
 }
 
@@ -181,7 +181,7 @@ function membersOf(turn: Turn, groupId: string): number | null {
   if (state?.type === "consumer") return state.members.size;
   const classic = turn.memory.classic.get(groupId);
   if (classic !== undefined) return classic.members.size + classic.expected.size;
-  return state === undefined && offsetsState(turn.states, groupId) === undefined ? null : 0;
+  return isStored(turn.states, groupId) ? 0 : null;
 }
 
 export function deleteGroup(

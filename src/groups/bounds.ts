@@ -15,7 +15,7 @@ import {
   type ConsumerState,
 } from "./group-state.ts";
 import { nodeIsFull, type Counts } from "../coordinator/node-room.ts";
-import { countPending } from "./pending-offsets.ts";
+import { countPending, pendingOffsets } from "./pending-offsets.ts";
 import type { KeyOf } from "./record-types.ts";
 import type { GroupRequest, RequestOf } from "./requests.ts";
 import {
@@ -131,6 +131,7 @@ export function countUsage(
   topics: Topics,
 ): Counts {
   const names = new Set([...groupIds(states), ...configuredGroups(states), ...classic.keys()]);
+  for (const { key } of pendingOffsets(states)) names.add(key.group);
   const stored = sumOf(states.keys(), (key) => stateBytes(states.get(key), topics));
   const members = sumOf(classic.values(), classicGroupBytes) + sumOf(heard.keys(), sessionBytes);
   return { groups: names.size, bytes: sumOf(names, textBytes) + stored + members };

@@ -11,7 +11,7 @@ import { awaitHeartbeat } from "./classic/rebalance.ts";
 import { heldSince } from "./consumer/reconciliation.ts";
 import { offsetOf, offsetsOf, type CommittedOffset, type TopicOffsets } from "./group-offsets.ts";
 import { groupState, offsetsState, type ConsumerState } from "./group-state.ts";
-import { pendingOf, pendingRecordsOf } from "./pending-offsets.ts";
+import { isStored, pendingOf } from "./pending-offsets.ts";
 import type { GroupRecord } from "./record-types.ts";
 import type { AnswerOf, OfTopic, PartitionOffset, RequestOf } from "./requests.ts";
 import { offsetBytes, sumOf, textBytes, topicBytes } from "./sizes.ts";
@@ -198,10 +198,7 @@ function refusalOf(turn: Turn, request: Commit): Refusal | null {
   const classic = turn.memory.classic.get(groupId);
   if (classic === undefined || classic.members.size === 0) {
     if (generation < 0) return null;
-    const isKnown =
-      (state ?? offsetsState(turn.states, groupId)) !== undefined ||
-      pendingRecordsOf(turn.states, groupId).length > 0;
-    if (isKnown) return notMember(groupId, memberId);
+    if (isStored(turn.states, groupId)) return notMember(groupId, memberId);
     const detail = `There is no group ${groupId} in generation ${generation}`;
     return refuse(knowsEpochs ? "group_id_not_found" : "illegal_generation", detail);
   }

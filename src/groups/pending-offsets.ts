@@ -8,7 +8,14 @@
 // and nothing while there are none. Left to others: who may commit (offset-requests.ts).
 
 import type { Outcome, ReadStates, Source, States } from "../coordinator/machine.ts";
-import { applyRecords, pendingKey, type GroupState, type OffsetRecord } from "./group-state.ts";
+import {
+  applyRecords,
+  groupState,
+  offsetsState,
+  pendingKey,
+  type GroupState,
+  type OffsetRecord,
+} from "./group-state.ts";
 import type { GroupRecord } from "./record-types.ts";
 import type { RequestOf } from "./requests.ts";
 
@@ -20,6 +27,12 @@ export function pendingOffsets(states: ReadStates<GroupState>): readonly OffsetR
 
 export function pendingRecordsOf(states: ReadStates<GroupState>, group: string) {
   return pendingOffsets(states).filter(({ key }) => key.group === group);
+}
+
+/** Whether the log has anything of the group, be it only an offset that is pending. */
+export function isStored(states: ReadStates<GroupState>, group: string): boolean {
+  const state = groupState(states, group) ?? offsetsState(states, group);
+  return state !== undefined || pendingRecordsOf(states, group).length > 0;
 }
 
 /** How many would be pending behind the commit: of its transaction, and of all. */

@@ -1,8 +1,9 @@
 import { describe, expect, spyOn, test } from "bun:test";
 
 import { changedOffsets, offsetsOf, type OffsetChange } from "../../src/groups/group-offsets.ts";
-import { applyMarker } from "../../src/groups/pending-offsets.ts";
+import { applyMarker, pendingOffsets } from "../../src/groups/pending-offsets.ts";
 import { noUuid } from "../../src/schema/field.ts";
+import type { RequestOf } from "../../src/groups/requests.ts";
 import { Club, idOf } from "./club.ts";
 import { ClassicMember, NewMember, subscriptionOf } from "./members.ts";
 
@@ -214,3 +215,16 @@ describe("columns of offsets", () => {
     expect(copies).toHaveBeenCalledTimes(6);
   });
 });
+
+test.each(["deleteGroup", "deleteOffsets"] as const)(
+  "%s finds a group whose first offset waits for a transaction",
+  (kind) => {
+    const club = new Club();
+    const transaction = { producerId: 7 } as NonNullable<RequestOf<"commitOffsets">["transaction"]>;
+    club.commit({ 0: 5 }, { transaction });
+    expect(club.ask("describeGroup", {}).answer).toMatchObject({ state: "Empty" });
+    const topics = [{ topic: "orders", topicId: idOf("orders"), partitions: [0] }];
+    expect(club.ask(kind, { topics }).answer).toMatchObject({ ok: true });
+    expect(pendingOffsets(club.trial.states)).toEqual([]);
+  },
+);
