@@ -73,6 +73,11 @@ export class Mirrors {
 
   /** The source must answer now. */
   async create(wish: NewMirror) {
+    if (wish.topics.replaceAll(/\[.*?]|\{.*?}/g, "").includes(","))
+      throw new Fault(
+        "invalid_regular_expression",
+        `Cannot use the pattern of topics ${wish.topics}: no name has a comma. Part several by |, as in orders.*|payments`,
+      );
     const mirror = await this.#probe(wish, null);
     if (mirror.clusterId === clusterIdOf(this.#parts))
       throw new Fault("invalid_request", `Cannot mirror ${wish.from.urls[0]}: it is this cluster`);
