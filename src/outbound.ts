@@ -282,7 +282,8 @@ function boundBody(response: IncomingMessage, { host }: URL, bytesMax = 32 * 1_0
 async function textOf(response: IncomingMessage): Promise<string> {
   const chunks: Buffer[] = [];
   for await (const chunk of response as AsyncIterable<Buffer>) chunks.push(chunk);
-  return Buffer.concat(chunks).toString();
+  // As by fetch, a byte order mark is left out.
+  return new TextDecoder().decode(Buffer.concat(chunks));
 }
 
 /** Of IPv6, only 2000::/3 is given out. */

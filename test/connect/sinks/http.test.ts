@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { httpSink } from "../../../src/connect/connectors/http/sink.ts";
 import { httpSource } from "../../../src/connect/connectors/http/source.ts";
+import { searchSink } from "../../../src/connect/connectors/search/search.ts";
 import { contextOf, readSource, writeSink } from "../../../src/connect/harness.ts";
 import { startBroker } from "../../../src/testing/index.ts";
 import { connectAt, eventually } from "../rest.ts";
@@ -220,6 +221,18 @@ test.each<[string, string, string | null, (at: number) => [number[], unknown?], 
   };
   const { warnings } = await watchSource(httpSource, settings, { pauses: 3 });
   expect(warnings).toEqual(told === null ? [] : [expect.stringContaining(told)]);
+});
+
+test("an answer may begin with a byte order mark", async () => {
+  await using server = serve(() => new Response("\ufeff[1]"));
+  const { records } = await readSource(httpSource, { url: server.url, topic: "t" }, { count: 1 });
+  expect(records).toEqual([{ topic: "t", value: 1 }]);
+});
+
+test("the search sink says so when another kind of server answers", async () => {
+  await using server = serve(() => new Response("<html>Log in"));
+  const writing = writeSink(searchSink, { "connection.url": server.url }, records);
+  expect(await failureOf(writing)).toMatch(/200 <html>Log in.*See to connection.url/);
 });
 
 test("the token of an empty page is committed, for it may stand for now", async () => {

@@ -56,7 +56,8 @@ export class Cluster {
       },
       body: isLines ? body : JSON.stringify(body),
     });
-    if (isOk(answer) || expected.includes(answer.status)) return answer;
+    const isJson = method === "HEAD" || /^\s*\{/.test(answer.text);
+    if ((isOk(answer) && isJson) || expected.includes(answer.status)) return answer;
     const cure = [401, 403].includes(answer.status)
       ? "See to connection.username and connection.password; the user must be able to create, read and write the indices and generations.index"
       : "See to connection.url";
