@@ -20,7 +20,11 @@ export async function preview(instance: Instance, host: TaskContext): Promise<Pr
   const over = new AbortController();
   const shown: PreviewRecord[] = [];
   const late = Promise.withResolvers<void>();
-  let timer = host.world.setTimer(waitMs.first, late.resolve);
+  let timer = host.world.setTimer(waitMs.first, () => {
+    const warning = `Waited ${waitMs.first / 1_000} s: the source has nothing to give, or does not answer at that address`;
+    if (module.type === "source") instance.context.warn("preview", warning);
+    late.resolve();
+  });
   const collect = async (): Promise<void> => {
     const records =
       module.type === "source"

@@ -1,13 +1,18 @@
 import { describe, expect, test } from "bun:test";
 import { BSON, Decimal128 } from "mongodb";
 import { parseConfig } from "../../../src/connect/config.ts";
+import { Batch } from "../../../src/connect/connectors/capture/batch.ts";
+import { capture, type Database } from "../../../src/connect/connectors/capture/capture.ts";
 import { daysOf } from "../../../src/connect/connectors/capture/column-type.ts";
 import { Inbox } from "../../../src/connect/connectors/capture/inbox.ts";
 import { settingErrors } from "../../../src/connect/connectors/capture/settings.ts";
 import { documentOf, jsonOf } from "../../../src/connect/connectors/mongodb/document-text.ts";
 import { mongodbSettings } from "../../../src/connect/connectors/mongodb/settings.ts";
+import { postgres } from "../../../src/connect/connectors/postgres/postgres.ts";
 import { postgresSettings } from "../../../src/connect/connectors/postgres/settings.ts";
 import { columnType } from "../../../src/connect/connectors/postgres/types.ts";
+import { contextOf } from "../../../src/connect/harness.ts";
+import { limits } from "../../../src/limits.ts";
 import { systemWorld } from "../../../src/world.ts";
 
 const needed = {
@@ -59,6 +64,27 @@ describe("settings", () => {
       expect(() => parseConfig(mongodbSettings, raw)).toThrow("mongodb.connection.string must");
     },
   );
+});
+
+test.each([
+  ["initial", "no log"],
+  ["initial_only", "viewed"],
+])("a preview with snapshot.mode=%s asks of the server what the task will", (mode, thrown) => {
+  const fail = (why: string) => () => Promise.reject(new Error(why));
+  const database = { check: fail("no log"), view: fail("viewed"), close() {} };
+  const given = contextOf(
+    postgres,
+    { ...needed, "snapshot.mode": mode },
+    new AbortController().signal,
+  );
+  const context = { ...given, offset: () => null, preview: true };
+  expect(capture(context, database as unknown as Database).next()).rejects.toThrow(thrown);
+});
+
+test("a batch fits a commit, though each record has a partition of its own", () => {
+  const batch = new Batch(parseConfig(postgresSettings, needed));
+  while (!batch.isFull) batch.add({ topic: "t", value: 1 });
+  expect(batch.take().length).toBeLessThan(limits.commitPartitionsMax - 10);
 });
 
 const plain = (name: string) => ({ name, modifier: -1, labels: null, element: null });

@@ -292,7 +292,9 @@ function logSuite(subject: Subject): void {
     const { reading, run } = trial;
     await run("SET GLOBAL binlog_row_metadata = MINIMAL, binlog_row_image = MINIMAL");
     const failure = await failureOf(reading.run());
+    const previewed = await failureOf(reading.run({ preview: true }));
     await run("SET GLOBAL binlog_row_metadata = FULL, binlog_row_image = FULL");
+    expect(previewed).toBe(failure);
     expect(failure).toMatch(/binlog_row_image = 'FULL'.*SET GLOBAL binlog_row_metadata = 'FULL'/);
     await reading.start();
     await run("SET binlog_row_image = MINIMAL; UPDATE items SET version = 1");

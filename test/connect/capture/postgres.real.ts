@@ -345,6 +345,12 @@ test("TLS is used, and verified where that is asked; a server without logical de
   const trusting = { "database.sslrootcert": cert, "database.sslmode": "verify-full" };
   const connected = "wal_level must be logical, got replica. Run ALTER SYSTEM";
   expect(await attempt(secure, { "database.sslmode": "require" })).toContain(connected);
+  const preview = (mode: string) =>
+    new Reading(postgres, { ...postgresConfig(secure, "postgres"), "snapshot.mode": mode }).run({
+      preview: true,
+    });
+  expect(await failureOf(preview("initial"))).toContain(connected);
+  await preview("initial_only");
   expect(await attempt(secure, { ...trusting, "database.hostname": "localhost" })).toContain(
     connected,
   );

@@ -3,10 +3,11 @@
 import type { ConnectRecord } from "../../data.ts";
 import type { CaptureConfig } from "./settings.ts";
 
-/** Half of what a commit takes, since the last change may pass them and weights are guessed. */
-const recordsMax = 5_000;
+/** A commit takes 1,000 partitions: each record may have its own, and the last change may add some records. */
+const recordsMax = 950;
+/** Half of what a commit takes, since weights are guessed. */
 const bytesMax = 4 * 2 ** 20;
-/** A commit takes 100 topics and 1,000 partitions, and several batches may share it. */
+/** A commit takes 100 topics, and several batches may share it. */
 const topicsMax = 10;
 
 export class Batch {

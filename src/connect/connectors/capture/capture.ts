@@ -37,6 +37,8 @@ export interface CatchUp {
 }
 
 export interface Database {
+  /** Throws where its settings or the user's rights would let no changes be followed. Leaves nothing behind. */
+  check(): Promise<void>;
   /** Makes the database keep its log for this task, and tells where it can begin. Throws GapError if `from` is lost. */
   join(from: Position | null): Promise<Position>;
   /** Without join() before, it leaves nothing behind at the database, and its position means nothing. */
@@ -86,6 +88,7 @@ async function* withoutGap(
 ): AsyncGenerator<SourceBatch> {
   const mode = context.config["snapshot.mode"];
   if (context.preview || mode === "initial_only") {
+    if (mode !== "initial_only") await database.check();
     yield* snapshotAlone(context, database, offset);
     return;
   }

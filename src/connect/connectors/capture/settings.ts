@@ -50,7 +50,11 @@ export const captureSettings = {
     default: "none",
     doc: "avro: what Avro does not take in the name of a schema becomes an underscore.",
   }),
-  "max.batch.size": int({ default: 2_048, min: 1, doc: "Records that are committed together." }),
+  "max.batch.size": int({
+    default: 2_048,
+    min: 1,
+    doc: "Records that are committed together, up to 950.",
+  }),
 };
 
 /** Of databases with tables and columns. */

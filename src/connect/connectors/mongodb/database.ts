@@ -59,6 +59,11 @@ export class MongodbDatabase implements Database {
     this.#context = context;
   }
 
+  async check(): Promise<void> {
+    await this.join(null);
+    this.#position = {};
+  }
+
   async join(from: Position | null): Promise<Position> {
     // The first answer tells the present token, or that the offset is lost.
     const stream = await this.#watch(from, 1);
@@ -305,7 +310,11 @@ async function optionsOf(context: MongodbContext): Promise<MongoClientOptions> {
     ...(cert === null ? {} : { cert: await read(cert), key: await read(cert) }),
     appName: `rivulet ${context.name}`.slice(0, 60),
     connectTimeoutMS: config["mongodb.connect.timeout.ms"],
-    serverSelectionTimeoutMS: config["mongodb.server.selection.timeout.ms"],
+    // The driver tells why it reaches no server only then, and a preview ends after 10 s.
+    serverSelectionTimeoutMS: Math.min(
+      config["mongodb.server.selection.timeout.ms"],
+      context.preview ? 7_000 : Infinity,
+    ),
     socketTimeoutMS: config["mongodb.socket.timeout.ms"],
     // A snapshot must not be older than the stream's start, nor hold what a failover takes back.
     readPreference: "primary",

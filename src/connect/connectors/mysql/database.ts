@@ -27,6 +27,11 @@ export class MysqlDatabase implements Database {
     this.#context = context;
   }
 
+  async check(): Promise<void> {
+    await this.join(null);
+    this.#joined = null;
+  }
+
   async join(from: Position | null): Promise<Position> {
     this.close();
     const connection = await this.#open();

@@ -41,6 +41,12 @@ export class PostgresDatabase implements Database {
     this.#context = context;
   }
 
+  async check(): Promise<void> {
+    await checkServer(await this.#open("queries"));
+    await this.#open("replication");
+    this.close();
+  }
+
   async join(from: Position | null): Promise<Position> {
     this.close();
     const context = this.#context;

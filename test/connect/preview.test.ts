@@ -1,0 +1,12 @@
+import { expect, test } from "bun:test";
+import { preview } from "../../src/connect/runtime/preview.ts";
+
+test("a preview tells that it has waited for a source in vain", async () => {
+  const warnings: string[] = [];
+  const context = { warn: (_: string, message: string) => warnings.push(message) };
+  const silent = { [Symbol.asyncIterator]: () => ({ next: () => new Promise(() => {}) }) };
+  const instance = { module: { type: "source", read: () => silent }, context, raw: {} };
+  const world = { setTimer: (_ms: number, fire: () => void) => queueMicrotask(fire) };
+  expect(await preview(instance as never, { world } as never)).toEqual([]);
+  expect(warnings).toEqual([expect.stringContaining("does not answer")]);
+});
