@@ -419,7 +419,8 @@ function poolerTests(server: PostgresServer): void {
     expect((await readSource(sqlSource, poll, { count: 1 })).records[0].value).toEqual({ id: 1 });
     expect(await server.query("TABLE t", "pooled")).toEqual([]);
     const capture = { ...postgresConfig(server, "pooled"), "table.include.list": "none" };
-    await new Reading(postgres, capture).run({ preview: true });
+    // A connection for replication is never shared, and has settings of its own.
+    await new Reading(postgres, { ...capture, "snapshot.mode": "initial_only" }).run();
     expect([...left]).toEqual(["DateStyle", "standard_conforming_strings", "TimeZone"]);
   });
 }
