@@ -66,11 +66,12 @@ describe("settings", () => {
   );
 });
 
+const fail = (why: string) => () => Promise.reject(new Error(why));
+
 test.each([
   ["initial", "no log"],
   ["initial_only", "viewed"],
 ])("a preview with snapshot.mode=%s asks of the server what the task will", (mode, thrown) => {
-  const fail = (why: string) => () => Promise.reject(new Error(why));
   const database = { check: fail("no log"), view: fail("viewed"), close() {} };
   const given = contextOf(
     postgres,
