@@ -20,9 +20,11 @@ import { emptied } from "./visible-batches.ts";
 import { verbs } from "./partition-verbs.ts";
 import { unknownTopic } from "./unknown-names.ts";
 
-export interface FoldParts {
+export interface FoldParts<State = unknown> {
   readonly world: World;
   readonly broker: LocalBroker;
+  /** Called whenever this node has looked at the log. If it is given, write() reads back what it wrote, unless that read fails. */
+  readonly read?: (fold: Readonly<Fold<State>>) => void;
 }
 
 /** A null value is a tombstone. */
@@ -64,13 +66,13 @@ export class FoldedLog<State extends Folding> {
   /** When the leader was last asked, by the monotonic clock. */
   #askedAt = -Infinity;
   #lastChange: Promise<unknown> = Promise.resolve();
-  readonly #parts: FoldParts;
+  readonly #parts: FoldParts<State>;
   readonly #topic: string;
   readonly #newState: () => State;
   #fold: Fold<State>;
   readonly #caughtUp = sharedRun(() => this.#catchUp());
 
-  constructor(parts: FoldParts, topic: string, newState: () => State) {
+  constructor(parts: FoldParts<State>, topic: string, newState: () => State) {
     this.#parts = parts;
     this.#topic = topic;
     this.#newState = newState;
@@ -117,14 +119,16 @@ export class FoldedLog<State extends Folding> {
 
   /** Appends what is decided on the newest state, and makes the topic for it. False: that was nothing. */
   async write(decide: Decide<State>): Promise<boolean> {
-    const { broker, world } = this.#parts;
+    const { broker, world, read } = this.#parts;
     for (let tries = 0; tries < triesMax; tries += 1) {
       const { topicId, offset, state } = await this.current();
       const records = this.encode(decide(state, offset));
       if (records.length === 0) return false;
       if (topicId === null) granted(await broker.internals.admin.internal(this.#topic));
-      else if (await this.append({ topicId, offset }, records)) return true;
-      else await sleep(world, world.random() * 10 * tries);
+      else if (await this.append({ topicId, offset }, records)) {
+        if (read !== undefined) await this.current().catch(() => undefined);
+        return true;
+      } else await sleep(world, world.random() * 10 * tries);
     }
     throw new Fault("overloaded", `Cannot change ${this.#topic}: others keep writing to it`);
   }
@@ -166,17 +170,20 @@ export class FoldedLog<State extends Folding> {
   }
 
   async #catchUp(): Promise<Fold<State>> {
-    const { broker, world } = this.#parts;
+    const { broker, world, read } = this.#parts;
     this.#askedAt = world.monotonic();
     if (this.#topicId() === null) granted(await broker.cluster.catchUp());
     const topicId = this.#topicId();
-    if (topicId === null) return (this.#fold = this.#empty(null));
-    const [{ lastStableOffset: end }] = granted(
-      await broker.records.currentBounds(this.#topic, [0], "linearizable"),
-    );
-    const continues = this.#fold.topicId === topicId && this.#fold.offset <= end;
-    if (continues && (await this.#readOn(end))) return this.#fold;
-    return (this.#fold = await this.#readAll(topicId, end));
+    if (topicId === null) this.#fold = this.#empty(null);
+    else {
+      const [{ lastStableOffset: end }] = granted(
+        await broker.records.currentBounds(this.#topic, [0], "linearizable"),
+      );
+      const continues = this.#fold.topicId === topicId && this.#fold.offset <= end;
+      if (!continues || !(await this.#readOn(end))) this.#fold = await this.#readAll(topicId, end);
+    }
+    read?.(this.#fold);
+    return this.#fold;
   }
 
   /** False: compaction came first, and may have taken a tombstone of something that the fold still has. */

@@ -3,7 +3,7 @@
 //
 // Promise: two nodes that both take themselves for the leader do no harm, for placements too are written at an expected offset.
 
-import { FoldedLog, type Decide, type TextRecord } from "../broker/folded-log.ts";
+import { FoldedLog, type Decide, type Fold, type TextRecord } from "../broker/folded-log.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { jobsTopic } from "../cluster/topic-names.ts";
 import { Fault } from "../errors.ts";
@@ -32,26 +32,29 @@ export class JobsLog {
   readonly #world: World;
   readonly #broker: LocalBroker;
   readonly #log: FoldedLog<JobTable>;
-  readonly #changed: (table: JobTable) => void;
   /** When each node was first seen as it is now. */
   readonly #seen = new Map<number, { readonly state: string; readonly at: number }>();
-  #toldOffset = -1;
 
   /** `changed` is called whenever this node has read more. */
   constructor(world: World, broker: LocalBroker, changed: (table: JobTable) => void) {
     this.#world = world;
     this.#broker = broker;
-    this.#changed = changed;
-    this.#log = new FoldedLog({ world, broker }, jobsTopic, () => new JobTable());
+    let toldOffset = -1;
+    const read = ({ state, offset }: Fold<JobTable>): void => {
+      if (offset === toldOffset) return;
+      toldOffset = offset;
+      changed(state);
+    };
+    this.#log = new FoldedLog({ world, broker, read }, jobsTopic, () => new JobTable());
   }
 
   /** With all that was committed before the call; borrowed until the next await. Rejects with a Fault. */
-  async current(): Promise<JobTable> {
-    return (await this.#fold()).state;
+  current(): Promise<JobTable> {
+    return this.#log.table();
   }
 
   async list(kind: JobKind): Promise<Specs> {
-    const { state, offset } = await this.#fold();
+    const { state, offset } = await this.#log.current();
     return { specs: specsOf(state.specs.values(), kind), offset };
   }
 
@@ -90,7 +93,7 @@ export class JobsLog {
   }
 
   async delete(job: JobName): Promise<void> {
-    await this.#change((table) => removalOf(specOf(table, job)));
+    await this.#log.write((table) => removalOf(specOf(table, job)));
   }
 
   /** Reads what comes, and places tasks while this node leads. Never rejects. */
@@ -98,7 +101,7 @@ export class JobsLog {
     void this.#planNowAndThen(signal);
     while (!signal.aborted) {
       try {
-        const { offset } = await this.#fold();
+        const { offset } = await this.#log.current();
         if (this.#log.isLedHere) await this.#place();
         await this.#log.waitFor(offset, signal);
       } catch {
@@ -108,24 +111,11 @@ export class JobsLog {
     }
   }
 
-  async #fold() {
-    const fold = await this.#log.current();
-    if (fold.offset !== this.#toldOffset) {
-      this.#toldOffset = fold.offset;
-      this.#changed(fold.state);
-    }
-    return fold;
-  }
-
   async #store(jobs: readonly NewJob[], decide: Decide<JobTable>): Promise<void> {
     jobs.forEach(checkJob);
-    await this.#change(decide);
+    await this.#log.write(decide);
     // Else the leader does it within a second.
     if (this.#log.isLedHere) await this.#place().catch(() => undefined);
-  }
-
-  async #change(decide: Decide<JobTable>): Promise<void> {
-    if (await this.#log.write(decide)) await this.#fold().catch(() => undefined);
   }
 
   async #planNowAndThen(signal: AbortSignal): Promise<void> {
@@ -137,8 +127,8 @@ export class JobsLog {
     }
   }
 
-  #place(): Promise<void> {
-    return this.#change((table) =>
+  #place(): Promise<boolean> {
+    return this.#log.write((table) =>
       [...plan(table, this.#nodes())]
         .slice(0, plannedJobsMax)
         .map(([spec, places]) => placesRecord(spec, places)),

@@ -2,7 +2,7 @@
 //
 // Every method but follow() rejects with a Fault where the broker refuses.
 
-import { FoldedLog } from "../broker/folded-log.ts";
+import { FoldedLog, type FoldParts } from "../broker/folded-log.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { subscriptionsTopic } from "../cluster/topic-names.ts";
 import { Fault, faultOf } from "../errors.ts";
@@ -32,7 +32,6 @@ export class SubscriptionLog {
   readonly #world: World;
   readonly #broker: LocalBroker;
   readonly #log: FoldedLog<SubscriptionTable>;
-  readonly #read: (table: SubscriptionTable) => void;
   /** Writers of one node would only undo each other's tries. */
   readonly #writer = new Semaphore(1);
   readonly #waiting: Change[] = [];
@@ -41,13 +40,13 @@ export class SubscriptionLog {
   constructor(world: World, broker: LocalBroker, read: (table: SubscriptionTable) => void) {
     this.#world = world;
     this.#broker = broker;
-    this.#read = read;
-    this.#log = new FoldedLog({ world, broker }, subscriptionsTopic, () => new SubscriptionTable());
+    const parts: FoldParts<SubscriptionTable> = { world, broker, read: ({ state }) => read(state) };
+    this.#log = new FoldedLog(parts, subscriptionsTopic, () => new SubscriptionTable());
   }
 
   /** With all that was committed before the call; borrowed until the next await. */
   async current(): Promise<ReadonlyMap<string, Subscription>> {
-    return (await this.#fold()).state.byName;
+    return (await this.#log.table()).byName;
   }
 
   /** Stores what `decide` makes of the subscription; null deletes it. It may be asked several times, and may throw. */
@@ -71,7 +70,7 @@ export class SubscriptionLog {
           await pause(this.#world, againMs, signal);
           continue;
         }
-        const { offset } = await this.#fold();
+        const { offset } = await this.#log.current();
         await this.#log.waitFor(offset, signal);
       } catch {
         // No leader.
@@ -86,7 +85,7 @@ export class SubscriptionLog {
     if (changes.length === 0) return;
     let answers: readonly (() => void)[] = [];
     try {
-      const isWritten = await this.#log.write(({ byName }) => {
+      await this.#log.write(({ byName }) => {
         const decided = decideAll(byName, changes);
         answers = decided.answers;
         return Array.from(decided.written, ([key, one]) => ({
@@ -94,17 +93,10 @@ export class SubscriptionLog {
           value: one && JSON.stringify(one),
         }));
       });
-      if (isWritten) await this.#fold().catch(() => undefined);
       for (const answer of answers) answer();
     } catch (thrown) {
       for (const { reject } of changes) reject(thrown);
     }
-  }
-
-  async #fold() {
-    const fold = await this.#log.current();
-    this.#read(fold.state);
-    return fold;
   }
 }
 

@@ -96,18 +96,16 @@ export class Catalog extends FoldedLog<CatalogTable> {
   readonly #broker: LocalBroker;
 
   constructor(world: World, broker: LocalBroker) {
-    super({ world, broker }, s2Topic, () => new CatalogTable());
+    // So that recent() has what was written here.
+    super({ world, broker, read: () => undefined }, s2Topic, () => new CatalogTable());
     this.#broker = broker;
   }
 
-  /** recent() has it afterwards, unless that read fails. */
-  override async write(decide: Decide<CatalogTable>): Promise<boolean> {
-    const isWritten = await super.write((table, offset) => {
+  override write(decide: Decide<CatalogTable>): Promise<boolean> {
+    return super.write((table, offset) => {
       const records = decide(table, offset);
       if (records.length > 0) granted(this.#broker.levels.refusal("S2's API", 3));
       return records;
     });
-    if (isWritten) await this.current().catch(() => undefined);
-    return isWritten;
   }
 }
