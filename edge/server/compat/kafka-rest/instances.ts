@@ -9,7 +9,7 @@ import { FoldedLog, type TextRecord } from "../../../../src/broker/folded-log.ts
 import type { LocalBroker } from "../../../../src/broker/local-broker.ts";
 import { instancesTopic } from "../../../../src/cluster/topic-names.ts";
 import { Fault, granted } from "../../../../src/errors.ts";
-import { sleep, type World } from "../../../../src/world.ts";
+import type { World } from "../../../../src/world.ts";
 import type { Place } from "./json-body.ts";
 
 export const instanceLimits = {
@@ -79,7 +79,6 @@ interface Change {
 }
 
 const level = 3;
-const triesMax = 50;
 /** A write is full with so many characters. With one more instance, and three bytes a character, it still is one batch. */
 const writeCharsMax = 50_000;
 const sweepMs = 60_000;
@@ -125,10 +124,8 @@ export class Instances {
   /** `revision`: that which it must have now; null: there must be none. undefined: it has not, and nothing was written.
    *  Rejects with policy_violation beyond instanceLimits. */
   async put(instance: Instance, revision: string | null): Promise<StoredInstance | undefined> {
-    if (this.#broker.topics.named(instancesTopic) === null) {
+    if (this.#broker.topics.named(instancesTopic) === null)
       granted(this.#broker.levels.refusal("consumer instances", level));
-      granted(await this.#broker.internals.admin.internal(instancesTopic));
-    }
     const next = Buffer.from(this.#world.randomBytes(9)).toString("base64url");
     const stored = await this.#change(instance, (current, offset) =>
       (current?.revision ?? null) === revision
@@ -172,11 +169,16 @@ export class Instances {
 
   async #writeWaiting(): Promise<void> {
     this.#isWriting = true;
-    for (let tries = 1; this.#waiting.length > 0; tries += 1) {
+    while (this.#waiting.length > 0) {
+      let answers: readonly (() => void)[] = [];
       try {
-        if (await this.#writeSome()) tries = 0;
-        else if (tries < triesMax) await sleep(this.#world, this.#world.random() * 2 * tries);
-        else throw new Fault("overloaded", "Too many consumer instances are changed at once");
+        await this.#log.write((state, offset) => {
+          const decided = this.#decideSome(state, offset);
+          answers = decided.answers;
+          return decided.records;
+        });
+        this.#waiting.splice(0, answers.length);
+        for (const answer of answers) answer();
       } catch (thrown) {
         for (const { done } of this.#waiting.splice(0)) done.reject(thrown);
       }
@@ -184,9 +186,8 @@ export class Instances {
     this.#isWriting = false;
   }
 
-  /** The first of those that wait. False: another node wrote first, and they wait on. */
-  async #writeSome(): Promise<boolean> {
-    const { topicId, offset, state } = await this.#log.current();
+  /** The first of those that wait. `answers` are for when `records` are committed. */
+  #decideSome(state: InstanceTable, offset: number) {
     const records = new Map(
       this.#expired(state).map((key): [string, string | null] => [key, null]),
     );
@@ -206,11 +207,7 @@ export class Instances {
       after.apply({ key, value });
       chars += key.length + (value?.length ?? 0);
     }
-    const batch = this.#log.encode(Array.from(records, ([key, value]) => ({ key, value })));
-    if (batch.length > 0 && !(await this.#log.append({ topicId, offset }, batch))) return false;
-    this.#waiting.splice(0, answers.length);
-    for (const answer of answers) answer();
-    return true;
+    return { records: Array.from(records, ([key, value]) => ({ key, value })), answers };
   }
 
   /** Some keys to take away. All are looked at once a minute, and then until none is left. */
