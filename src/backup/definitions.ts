@@ -9,7 +9,7 @@ import { FoldedLog } from "../broker/folded-log.ts";
 import { table } from "../cluster/security-state.ts";
 import { durableStreamsTopic, jobsTopic, subscriptionsTopic } from "../cluster/topic-names.ts";
 import type { ConnectorSpec } from "../connect/connector-spec.ts";
-import { Catalog } from "../durable-streams/catalog.ts";
+import { catalogOf } from "../durable-streams/catalog-table.ts";
 import { JobTable } from "../jobs/job-table.ts";
 import type { JobSpec } from "../jobs/job.ts";
 import type { Asked } from "../mirror/source.ts";
@@ -46,7 +46,7 @@ export async function savedDefinitions(asked: Asked): Promise<SavedDefinition[]>
 /** For a person: what ran as well, and of which a backup keeps only the names. Cost: the log of Durable Streams is read. */
 export async function notesOnLeftOut({ world, broker, security, caller }: Asked) {
   const hasStreams = broker.topics.named(durableStreamsTopic) !== null;
-  const catalog = hasStreams ? await new Catalog(world, broker).table() : null;
+  const catalog = hasStreams ? await catalogOf({ world, broker }).table() : null;
   const subscriptions = Array.from(catalog?.subscriptions.keys() ?? [], (name) =>
     security.allows(caller, "describe", { type: "group", name }) ? name : "(a hidden one)",
   );

@@ -2,8 +2,7 @@
 // signatures stay out.
 
 import { durableStreamsTopic } from "../cluster/topic-names.ts";
-import { rows } from "../durable-streams/catalog-table.ts";
-import { Catalog } from "../durable-streams/catalog.ts";
+import { rows, catalogOf } from "../durable-streams/catalog-table.ts";
 import { deadlineOf } from "../durable-streams/lifetimes.ts";
 import { checkedPath, topicOf } from "../durable-streams/names.ts";
 import { granted } from "../errors.ts";
@@ -18,7 +17,7 @@ export async function savedStreams(
   topicIds: ReadonlySet<string>,
 ): Promise<SavedStream[]> {
   if (broker.topics.named(durableStreamsTopic) === null) return [];
-  const { streams } = await new Catalog(world, broker).table();
+  const { streams } = await catalogOf({ world, broker }).table();
   const depthOf = (path: string): number => {
     const fork = streams.get(path)?.fork;
     return fork ? 1 + depthOf(fork.source) : 0;
@@ -40,7 +39,7 @@ export async function restoreStreams(
   const { world, broker } = asked;
   granted(await broker.cluster.catchUp());
   const restoredId = (path: string) => restoredIdOf(asked, topicOf(checkedPath(path)));
-  await new Catalog(world, broker).change((table) => {
+  await catalogOf({ world, broker }).change((table) => {
     const added = new Set<string>();
     const isThere = (path: string) =>
       added.has(path) || (table.streams.has(path) && restoredId(path) !== null);

@@ -6,10 +6,22 @@
 //   cursor/ID/TOPIC-ID        the offset up to which the subscription's workers have acknowledged the stream
 //   key                       the seed from which webhooks' signatures and workers' tokens are made
 
-import type { StoredRecord, TextRecord } from "../broker/folded-log.ts";
+import {
+  FoldedLog,
+  type FoldParts,
+  type StoredRecord,
+  type TextRecord,
+} from "../broker/folded-log.ts";
+import { durableStreamsTopic } from "../cluster/topic-names.ts";
 import type { Owner } from "../security/owners.ts";
 import { Sums } from "../sums.ts";
 import { matches } from "./names.ts";
+
+/** The topic as one node reads and changes it. */
+export type Catalog = FoldedLog<CatalogTable>;
+
+export const catalogOf = ({ world, broker }: FoldParts): Catalog =>
+  new FoldedLog({ world, broker }, durableStreamsTopic, () => new CatalogTable());
 
 export interface Stream {
   readonly path: string;

@@ -12,8 +12,7 @@ import { Fault, granted } from "../errors.ts";
 import { Outbound } from "../outbound.ts";
 import type { Security } from "../security/security.ts";
 import { pause, type World } from "../world.ts";
-import type { CatalogTable } from "./catalog-table.ts";
-import { Catalog } from "./catalog.ts";
+import { catalogOf, type CatalogTable, type Catalog } from "./catalog-table.ts";
 import { create, type Wish } from "./creation.ts";
 import { Lifetimes } from "./lifetimes.ts";
 import { streamLimits } from "./limits.ts";
@@ -50,7 +49,7 @@ export class DurableStreams {
 
   constructor(parts: DurableStreamsParts, signal: AbortSignal) {
     const { world, broker, allowPrivate } = parts;
-    const catalog = (this.catalog = new Catalog(world, broker));
+    const catalog = (this.catalog = catalogOf({ world, broker }));
     const lifetimes = (this.lifetimes = new Lifetimes({ world, broker, catalog }));
     this.#parts = { ...parts, catalog, lifetimes };
     const streams = (this.streams = new Streams(this.#parts));

@@ -13,8 +13,7 @@ import { forNobody } from "../leaving.ts";
 import { offsetsSkipped } from "../quantities.ts";
 import { sharedRun } from "../shared-run.ts";
 import type { World } from "../world.ts";
-import { rows, type CatalogTable, type Stream } from "./catalog-table.ts";
-import type { Catalog } from "./catalog.ts";
+import { rows, type CatalogTable, type Stream, type Catalog } from "./catalog-table.ts";
 
 /** A stream may outlive its TTL by a tenth, and so its deadline is written at most ten times in each. */
 const slackShare = 0.1;

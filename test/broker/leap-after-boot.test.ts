@@ -3,7 +3,7 @@
 import { expect, test } from "bun:test";
 import { anonymous } from "../../src/authorize.ts";
 import { leapMsMin } from "../../src/consensus/liveness/agreed-clock.ts";
-import { Catalog } from "../../src/durable-streams/catalog.ts";
+import { catalogOf } from "../../src/durable-streams/catalog-table.ts";
 import { create } from "../../src/durable-streams/creation.ts";
 import { Lifetimes } from "../../src/durable-streams/lifetimes.ts";
 import { Streams } from "../../src/durable-streams/streams.ts";
@@ -33,7 +33,7 @@ async function justBooted() {
 
 test("a durable stream outlives its TTL until the leap is believed", async () => {
   const { cluster, node, world, broker } = await justBooted();
-  const catalog = new Catalog(world, broker);
+  const catalog = catalogOf({ world, broker });
   const lifetimes = new Lifetimes({ world, broker, catalog });
   const parts = { world, broker, catalog, lifetimes };
   const settings = { ttlSeconds: 30 * 86_400, expiresAt: null, contentType: null, fork: null };
@@ -48,7 +48,7 @@ test("a durable stream outlives its TTL until the leap is believed", async () =>
 test("a durable stream outlives its TTL until the clock of a start is believed", async () => {
   const { cluster, node, world } = await justBooted();
   const open = ({ broker } = node) => {
-    const parts = { world, broker, catalog: new Catalog(world, broker) };
+    const parts = { world, broker, catalog: catalogOf({ world, broker }) };
     return { ...parts, lifetimes: new Lifetimes(parts) };
   };
   const parts = open();

@@ -5,8 +5,12 @@ import { savedStreams } from "../../src/backup/durable-streams.ts";
 import { FoldedLog, type TextRecord } from "../../src/broker/folded-log.ts";
 import type { LocalBroker } from "../../src/broker/local-broker.ts";
 import { verbs } from "../../src/broker/partition-verbs.ts";
-import { rows, type Stream, type Subscription } from "../../src/durable-streams/catalog-table.ts";
-import { Catalog } from "../../src/durable-streams/catalog.ts";
+import {
+  rows,
+  catalogOf,
+  type Stream,
+  type Subscription,
+} from "../../src/durable-streams/catalog-table.ts";
 import { granted } from "../../src/errors.ts";
 import type { Levels } from "../../src/levels.ts";
 import type { Asked } from "../../src/mirror/source.ts";
@@ -96,7 +100,7 @@ async function overtaken(written: Record<"before" | "meanwhile", TextRecord[]>, 
     await sleep(world, compactedMs);
     return answer;
   });
-  return await cluster.until(new Catalog(world, broker).table());
+  return await cluster.until(catalogOf({ world, broker }).table());
 }
 
 test("a subscription that is made anew during a read finds by its new pattern", async () => {

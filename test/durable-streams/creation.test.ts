@@ -1,7 +1,7 @@
 // A PUT at a node that stalls, while the client repeats it at another.
 
 import { expect, spyOn, test } from "bun:test";
-import { Catalog } from "../../src/durable-streams/catalog.ts";
+import { catalogOf } from "../../src/durable-streams/catalog-table.ts";
 import { create } from "../../src/durable-streams/creation.ts";
 import { Lifetimes } from "../../src/durable-streams/lifetimes.ts";
 import { Streams } from "../../src/durable-streams/streams.ts";
@@ -18,7 +18,7 @@ async function twoDoors() {
   const cluster = await BrokerCluster.of(1);
   const [slow, other] = [0, 1].map(() => {
     const [{ world }, { broker }] = [cluster, cluster.node(1)];
-    const catalog = new Catalog(world, broker);
+    const catalog = catalogOf({ world, broker });
     const parts = { world, broker, catalog, lifetimes: new Lifetimes({ world, broker, catalog }) };
     return { ...parts, streams: new Streams(parts) };
   });

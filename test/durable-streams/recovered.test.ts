@@ -2,8 +2,7 @@
 
 import { expect, test } from "bun:test";
 import type { LocalBroker } from "../../src/broker/local-broker.ts";
-import { rows } from "../../src/durable-streams/catalog-table.ts";
-import { Catalog } from "../../src/durable-streams/catalog.ts";
+import { rows, catalogOf } from "../../src/durable-streams/catalog-table.ts";
 import { create } from "../../src/durable-streams/creation.ts";
 import { Lifetimes } from "../../src/durable-streams/lifetimes.ts";
 import { StreamLog } from "../../src/durable-streams/stream-log.ts";
@@ -21,7 +20,7 @@ const valuesFor = async () => [new Uint8Array(1)];
 
 function partsAt(site: Site, broker: LocalBroker) {
   const world = new ProcessWorld(site.time, new Stream(site.seed, "door"));
-  const catalog = new Catalog(world, broker);
+  const catalog = catalogOf({ world, broker });
   const parts = { world, broker, catalog, lifetimes: new Lifetimes({ world, broker, catalog }) };
   return { ...parts, streams: new Streams(parts) };
 }
