@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { Alert } from "../../src/monitoring/alerts/alert-book.ts";
+import { AlertBook, alertOf, type Alert } from "../../src/monitoring/alerts/alert-book.ts";
 import { AlertWatch } from "../../src/monitoring/alerts/alert-watch.ts";
 import { rules } from "../../src/monitoring/alerts/rules.ts";
 import { samplesOf, type Sample } from "../../src/monitoring/samples.ts";
@@ -41,6 +41,9 @@ class Watches {
     const send = (alerts: readonly Alert[]): Promise<string | null> => {
       if (this.walledIn.has(nodeId)) return Promise.resolve("no route");
       if (alerts.some(({ name }) => name === this.refused)) return Promise.resolve("413");
+      // As Alertmanager does.
+      if (alerts.some(({ startsAt, endsAt }) => (endsAt ?? Infinity) < startsAt))
+        return Promise.resolve("400");
       const told = alerts.map(({ key, endsAt }) => `${endsAt === null ? "+" : "-"}${key.trim()}`);
       this.heard.push(told.join(", "));
       return Promise.resolve(null);
@@ -153,6 +156,20 @@ test("both sides of a split tell what they see, and both alerts end once", async
   watches.isolated.clear();
   const ends = (await watches.hears(5 * minute)).flatMap((call) => call.split(", "));
   expect(ends.sort()).toEqual(["-MajorityLost", "-NodeDown 3"]);
+  expect([...watches.running.values()].map(({ failures }) => failures)).toEqual([0, 0, 0]);
+});
+
+test("an end that is told days late is not told again for another node's older book", () => {
+  const [book, day] = [new AlertBook(), 86_400_000];
+  const subject = { rule: rules[0], key: "k", labels: {}, summary: "", isBeyond: false };
+  const older = [alertOf({ ...subject, verdict: "holds", seconds: 0 }, 0)];
+  const findings = [{ ...subject, verdict: "clear", seconds: (2 * day) / 1_000 } as const];
+  const round = { findings, isWhole: true, now: 3 * day };
+  book.note(older, round.now);
+  expect(book.news(round)).toMatchObject([{ endsAt: day }]);
+  book.note(book.news(round), round.now);
+  book.note(older, round.now);
+  expect(book.news(round)).toEqual([]);
 });
 
 test.each([0, 5, 10, 15, 20, 25, 30])(

@@ -33,7 +33,8 @@ export interface Round {
 
 /** A node that comes up and dies again is one alert. */
 const clearSeconds = 15;
-/** A node that was cut off for longer may bring an alert back that has ended; it then ends once more. */
+/** From when it was noted: the others must copy an end however late it is told. A node that was cut off for longer may
+ *  bring an alert back that has ended; it then ends once more. */
 const endedKeptMs = 86_400_000;
 
 export class AlertBook {
@@ -53,8 +54,8 @@ export class AlertBook {
     for (const alert of alerts)
       if (alert.notedAt > (this.#alerts.get(alert.key)?.notedAt ?? -Infinity))
         this.#alerts.set(alert.key, alert);
-    for (const { key, endsAt } of this.entries)
-      if (endsAt !== null && now - endsAt > endedKeptMs) this.#alerts.delete(key);
+    for (const { key, endsAt, notedAt } of this.entries)
+      if (endsAt !== null && now - notedAt > endedKeptMs) this.#alerts.delete(key);
   }
 
   /** What begins or ends in this round, and again in the next ones until it is noted. */
@@ -81,9 +82,11 @@ export class AlertBook {
       const finding = byKey.get(alert.key);
       const missingMs = now - (this.#missingSince.get(alert.key) ?? now);
       const clearMs = finding?.verdict === "clear" ? finding.seconds * 1_000 : missingMs;
-      return clearMs < clearSeconds * 1_000
-        ? []
-        : [{ ...alert, endsAt: Math.round(now - clearMs) }];
+      if (clearMs < clearSeconds * 1_000) return [];
+      // What the other side of a split saw may never have held here, and Alertmanager refuses an end before the start.
+      const clearAt = Math.round(now - clearMs);
+      const endsAt = clearAt >= alert.startsAt ? clearAt : Math.max(now, alert.startsAt);
+      return [{ ...alert, endsAt }];
     });
   }
 }
