@@ -422,6 +422,7 @@ describe("ProtoJSON", () => {
     ['{"b":12345678901234567891}', "/b"],
     ['{"ws":12345678901234567891}', "/ws"],
     ['{"i":" "}', "/i"],
+    ['{"b":"hello world"}', "/b"],
     ['{"n":{"d":{"k":"1s500ms"}}}', "/n/d/k"],
     ['{"a":{"@type":"x/google.protobuf.Duration","value":"1sx"}}', "/a/value"],
     [String.raw`{"t":"2023-02-3\u0030T00:00:00Z"}`, "/t"],

@@ -118,7 +118,7 @@ function prepare(json: unknown, type: JsonType, types: Registry): unknown {
   return json;
 }
 
-/** The library takes February 30 for March 2, "1s500ms" for a second and " " for 0. */
+/** The library takes February 30 for March 2, "1s500ms" for a second, " " for 0 and "hello world" for base64. */
 function checkText(text: string, type: JsonType): void {
   const name = typeof type === "object" && type.kind === "message" && type.typeName;
   if (name === "google.protobuf.Timestamp" && parseIsoTime(text.slice(0, 10)) === null)
@@ -126,6 +126,8 @@ function checkText(text: string, type: JsonType): void {
   if (name === "google.protobuf.Duration" && !/^-?\d+(\.\d{1,9})?s$/.test(text))
     throw new Mismatch(`must be seconds like "1.5s", got ${shown(text)}`);
   if (is64Bits(type) && text.trim() === "") throw new Mismatch("must be a number, got a blank");
+  if (type === ScalarType.BYTES && /[^\w+/=\r\n-]|=[\w+/-]/.test(text))
+    throw new Mismatch(`must be base64, got ${shown(text)}`);
 }
 
 /** As a string, an integer keeps its digits. In a Value it is one only if a double would be printed with others. */
