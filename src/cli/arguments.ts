@@ -95,8 +95,8 @@ function parseRest(
       `Every user of this machine can read a flag. Give it by --${secret.flag}-file FILE or ${secret.env}`,
       command.name,
     );
-  const count = countFault(command, positionals);
-  if (count !== null) return wrong(count, command.name);
+  const fault = positionalsFault(command, positionals);
+  if (fault !== null) return wrong(fault, command.name);
   const read = readOptions(command.options, { flags, ...below });
   if (!read.ok) return wrong(read.message, command.name);
   const { options, origins } = read;
@@ -170,13 +170,16 @@ function unknownFlag(command: Command, flag: string): Parsed {
   return wrong(`There is no option ${shown}${hint}`, command.name);
 }
 
-function countFault(command: Command, positionals: readonly string[]): string | null {
+function positionalsFault(command: Command, positionals: readonly string[]): string | null {
   const needed = command.positionals.filter((name) => !name.startsWith("["));
   if (positionals.length < needed.length)
     return `"rivulet ${command.name}" needs ${needed[positionals.length]}`;
   if (positionals.length > command.positionals.length)
     return `"rivulet ${command.name}" does not know what to do with "${positionals[command.positionals.length]}"`;
-  return null;
+  // An unset variable of a shell must not pass for "left out", which may mean the whole registry.
+  const empty = positionals.indexOf("");
+  if (empty < 0) return null;
+  return `${command.positionals[empty].replaceAll(/[[\]]/g, "")} must not be empty`;
 }
 
 function wrong(message: string, help: string | null): Parsed {

@@ -18,6 +18,7 @@ describe("a wrong command line ends with 2 and names the nearest word:", () => {
     ["consume t --until-ned", "Did you mean --until-end?"],
     ["status --durability x", '"rivulet status" does not take --durability'],
     ["produce", '"rivulet produce" needs TOPIC'],
+    ["schema config  --compatibility none --url 127.0.0.1:1", "SUBJECT must not be empty"],
     ["topics list extra", 'does not know what to do with "extra"'],
     ["start --stop-timeout-ms soon", "--stop-timeout-ms must be a whole number from 0 to 600000"],
     ["start --stop-timeout-ms -1", "--stop-timeout-ms must be a whole number"],
