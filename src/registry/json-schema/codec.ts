@@ -11,6 +11,7 @@ import Ajv04 from "ajv-draft-04";
 import addFormats from "ajv-formats";
 import { Ajv2019 } from "ajv/dist/2019.js";
 import { Ajv2020 } from "ajv/dist/2020.js";
+import equal from "ajv/dist/runtime/equal.js";
 import { parseAnyNames } from "../../bytes/numeric-names.ts";
 import { decodeUtf8, encodeUtf8 } from "../../bytes/unicode.ts";
 import { Mismatch, parseValue, pointerTo, type Codec } from "../codec.ts";
@@ -71,6 +72,18 @@ const multipleOf: FuncKeywordDefinition = {
   validate: (step: number, value: number) => Number.isFinite(value) && isMultiple(value, step),
 };
 
+/** For `const`, `enum` and `uniqueItems`. ajv's own takes members named `constructor`, `toString` or `valueOf` for methods. */
+function isEqual(one: unknown, other: unknown): boolean {
+  if (Array.isArray(one) && Array.isArray(other))
+    return one.length === other.length && one.every((item, at) => isEqual(item, other[at]));
+  if (!isJsonObject(one) || !isJsonObject(other)) return one === other;
+  const names = Object.keys(one);
+  return (
+    names.length === Object.keys(other).length &&
+    names.every((name) => Object.hasOwn(other, name) && isEqual(one[name], other[name]))
+  );
+}
+
 export function jsonCodec(source: SchemaSource): Codec {
   let validate: ValidateFunction | Error | undefined;
   return {
@@ -104,6 +117,8 @@ function compile({ text, references }: SchemaSource): ValidateFunction {
   const ajv = new validators[draft](options);
   addFormats(ajv, { keywords: false });
   ajv.removeKeyword("multipleOf").addKeyword(multipleOf);
+  // Its code finds a function by this key. Deno imports the whole of a CommonJS module as its default.
+  ajv.scope.value("func", { key: Reflect.get(equal, "default") ?? equal, ref: isEqual });
   // ajv refuses what later drafts only ignore.
   if (draft !== 4) ajv.removeKeyword("id");
   mendShortLists(ajv);
