@@ -154,7 +154,10 @@ function parseJson(text: string, file: string): Record<string, unknown> {
 
 /** As java.util.Properties reads them. */
 function parseProperties(text: string): Record<string, unknown> {
-  const joined = text.replaceAll(/(?<!\\)((?:\\\\)*)\\\r?\n[ \t]*/g, "$1");
+  // A line that is no comment, with those that it goes on in.
+  const joined = text.replaceAll(/^[ \t]*(?![\s#!])(?:[^\\\r\n]+|\\\r?[^])+/gm, (line) =>
+    line.replaceAll(/\\\r?\n[ \t]*/g, ""),
+  );
   const lines = joined.matchAll(/^[ \t]*([^\s=:#!][^\s=:]*)[ \t]*[=:]?[ \t]*(.*)$/gm);
   const escapes: Record<string, string | undefined> = { n: "\n", r: "\r", t: "\t", f: "\f" };
   const unescape = (value: string): string =>

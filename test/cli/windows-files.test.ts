@@ -16,23 +16,25 @@ describe.each(["utf8", "utf16le"] as const)("in %s with a byte order mark", (enc
     return join(folder, name);
   }
 
-  test.each(['{"topic":"café"}', "topic=café"])(
-    "a token and the settings %s are sent",
-    async (settings) => {
-      const sent: unknown[] = [];
-      using node = Bun.serve({
-        hostname: "127.0.0.1",
-        port: 0,
-        async fetch(request) {
-          sent.push(request.headers.get("authorization"), await request.text());
-          return new Response(null, { status: 400 });
-        },
-      });
-      const files = `${fileOf("settings", settings)} --token-file ${fileOf("token", "abc")}`;
-      await runLine(`connect create c ${files} --url ${node.url.origin}`);
-      expect(sent).toEqual(["Bearer abc", expect.stringContaining('"topic":"café"')]);
-    },
-  );
+  test.each([
+    '{"topic":"café"}',
+    "topic=café",
+    "# In C:\\data\\\r\ntopic=ca\\\r\n  fé",
+    "a=C:\\\\\r\nb=\\\r\n#\\\r\n\r\ntopic=café",
+  ])("a token and the settings %j are sent", async (settings) => {
+    const sent: unknown[] = [];
+    using node = Bun.serve({
+      hostname: "127.0.0.1",
+      port: 0,
+      async fetch(request) {
+        sent.push(request.headers.get("authorization"), await request.text());
+        return new Response(null, { status: 400 });
+      },
+    });
+    const files = `${fileOf("settings", settings)} --token-file ${fileOf("token", "abc")}`;
+    await runLine(`connect create c ${files} --url ${node.url.origin}`);
+    expect(sent).toEqual(["Bearer abc", expect.stringContaining('"topic":"café"')]);
+  });
 
   test("a SQL script is read", () => {
     expect(readTextFile(fileOf("a.sql", "SHOW TOPICS;"))).toBe("SHOW TOPICS;\r\n");
