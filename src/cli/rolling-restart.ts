@@ -68,15 +68,15 @@ export class RollingRestart {
 
   /** Resolves to the node as it is afterwards. */
   async #restart(before: NodeRow, command: string): Promise<NodeRow> {
-    const { nodeId, maintenance } = before;
+    const { nodeId } = before;
     const { terminal, options } = this.#call;
-    // One that a person has drained stays so.
-    const [during, after] = maintenance === "drain" ? drained : restarted;
     terminal.say(`Node ${nodeId}: hands its leaderships over`);
     const notReady = `Node ${nodeId} is not ready to stop`;
     let isSet = false;
     await this.#until(notReady, async () => {
-      const { pending } = await this.#client.maintenance(nodeId, isSet ? undefined : during);
+      const { pending } = await (isSet
+        ? this.#client.maintenance(nodeId)
+        : this.#setMode(nodeId, "restart"));
       isSet = true;
       return pending > 0 ? `leaderships or replicas still to move: ${pending}` : null;
     });
@@ -93,7 +93,7 @@ export class RollingRestart {
         `The command for node ${nodeId} ended well, but did not restart it: the same process still runs`,
       );
     await this.#until(`Node ${nodeId} is not in service again`, async () => {
-      await this.#client.maintenance(nodeId, after);
+      await this.#setMode(nodeId, "none");
       return null;
     });
     const { nodes } = await this.#client.cluster("local");
@@ -101,6 +101,12 @@ export class RollingRestart {
     const change = programOf(now) === programOf(before) ? ", as before" : "";
     terminal.say(`Node ${nodeId}: runs ${programOf(now)}${change}; nobody is behind`);
     return now;
+  }
+
+  /** A node that a person has drained, also during the roll, stays so. */
+  async #setMode(nodeId: number, wanted: Maintenance) {
+    const { mode } = await this.#client.maintenance(nodeId);
+    return await this.#client.maintenance(nodeId, mode === "drain" ? mode : wanted);
   }
 
   /** null: the node at --url cannot tell. */
@@ -174,9 +180,6 @@ function clientOf({ options, terminal }: Invocation): ClusterClient {
   const target = withNewLocalKey(options, terminal.env);
   return new ClusterClient(target, { world: systemWorld, patienceMs: answerMsMax });
 }
-
-const drained: readonly Maintenance[] = ["drain", "drain"];
-const restarted: readonly Maintenance[] = ["restart", "none"];
 
 const programOf = ({ version, levels }: NodeRow): string =>
   `Rivulet ${version} (levels ${levels.join(" to ")})`;

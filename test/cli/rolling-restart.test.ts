@@ -79,6 +79,7 @@ async function upgrade(play: Play, ...flags: readonly string[]) {
         if (request.method === "PUT")
           appendFileSync(file, `${((await request.json()) as { mode: string }).mode} ${id}\n`);
         return Response.json({
+          mode: play.nodes?.(story()).find(({ nodeId }) => nodeId === Number(id))?.maintenance,
           pending: play.pending?.shift() ?? 0,
           neededBy: Number(id) === play.needed ? 4 : 0,
         });
@@ -164,6 +165,14 @@ test("it does not begin when a restart would stop a partition, unless that is al
 test("a node that a person has drained stays drained", async () => {
   const nodes = [node(1, { maintenance: "drain" })];
   expect((await upgrade({ nodes: () => nodes })).story).toBe("drain 1, ran host-1, drain 1");
+});
+
+test("so do those that are drained during the roll, before their turn or in it", async () => {
+  const { story } = await upgrade({
+    nodes: (told) =>
+      [1, 2].map((id) => node(id, told.includes("ran") ? { maintenance: "drain" } : {})),
+  });
+  expect(story).toBe("restart 2, ran host-2, drain 2, drain 1, ran host-1, drain 1");
 });
 
 test("the mode is set once, however long the handover takes", async () => {
