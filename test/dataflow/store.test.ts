@@ -92,6 +92,20 @@ test("packed values stay what they were while others are packed, and need no oth
 });
 
 describe("a state file", () => {
+  test.each(["written", "read"])("keeps fewer large rows in memory, once %s", (how) => {
+    const db = openSqlite(":memory:", "rw");
+    const [writer, keys] = [new SqliteStore(db, { cachedRowsMax: 50 }), "abcdefghij".split("")];
+    for (const key of keys) writer.rows("r").set(key, key.repeat(10_000));
+    writer.commit();
+    const rows = (how === "read" ? new SqliteStore(db, { cachedRowsMax: 50 }) : writer).rows("r");
+    if (how === "read") for (const key of keys) rows.get(key);
+    const asked = spyOn(db, "get");
+    expect(rows.get("j")).toBe("j".repeat(10_000));
+    expect(asked).toHaveBeenCalledTimes(0);
+    expect(rows.get("a")).toBe("a".repeat(10_000));
+    expect(asked).toHaveBeenCalledTimes(1);
+  });
+
   test("holds what was committed, and nothing that was set later or whose commit failed", () => {
     const folder = mkdtempSync(join(tmpdir(), "rivulet-state-"));
     const [db, other] = [0, 1].map(() => openSqlite(join(folder, "state.db"), "rw"));

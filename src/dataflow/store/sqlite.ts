@@ -21,7 +21,8 @@ import { SortedMap } from "./sorted-map.ts";
 import type { Entry, Rows, Store } from "./store.ts";
 
 export interface SqliteStoreOptions {
-  /** Rows kept in memory besides those that wait for a commit, for each name. Default 100,000. */
+  /** Rows kept in memory besides those that wait for a commit, for each name; one counts once for each KiB that it begins.
+   *  Default 100,000. */
   readonly cachedRowsMax?: number;
 }
 
@@ -53,21 +54,30 @@ export class SqliteStore implements Store {
 
   /** After a failure the rows still wait. */
   commit(): void {
+    const written: (() => void)[] = [];
     this.#db.exec("BEGIN IMMEDIATE");
     try {
-      for (const rows of this.#rows.values()) rows.write();
+      for (const rows of this.#rows.values()) written.push(rows.write());
       this.#db.exec("COMMIT");
     } catch (error) {
       this.#db.rollBack();
       throw error;
     }
-    for (const rows of this.#rows.values()) rows.written();
+    for (const settle of written) settle();
   }
 }
 
 /** Stands in a Map for "there is no such row", where undefined says "not known". */
 const absent = Symbol("absent");
 type Known<V> = V | typeof absent;
+
+interface Filed<V> {
+  readonly value: Known<V>;
+  /** The KiB that its key and value begin. */
+  readonly weight: number;
+}
+
+const weightOf = (bytes: number): number => Math.ceil(bytes / 1024);
 
 /** No byte is so high. */
 const behindAll = "\u0100";
@@ -77,7 +87,9 @@ class SqliteRows<V> implements Rows<V> {
   readonly #cachedRowsMax: number;
   #waiting = new SortedMap<Known<V>>();
   /** Rows as they are in the file, oldest first. */
-  readonly #cache = new Map<KeyBytes, Known<V>>();
+  readonly #cache = new Map<KeyBytes, Filed<V>>();
+  /** Of all in the cache. */
+  #weight = 0;
   /** The cache holds every row of the file. */
   #isComplete: boolean;
 
@@ -93,9 +105,12 @@ class SqliteRows<V> implements Rows<V> {
 
   get(key: KeyBytes): V | undefined {
     let known = this.#waiting.get(key);
-    if (known === undefined) known = this.#cache.get(key);
-    if (known === undefined && !this.#isComplete)
-      this.#remember(key, (known = this.#file.get(key)));
+    if (known === undefined) known = this.#cache.get(key)?.value;
+    if (known === undefined && !this.#isComplete) {
+      const filed = this.#file.get(key);
+      this.#remember(key, filed);
+      known = filed.value;
+    }
     return known === absent ? undefined : known;
   }
 
@@ -123,31 +138,35 @@ class SqliteRows<V> implements Rows<V> {
     return found;
   }
 
-  /** In order, so that each page of the file is visited once. */
-  write(): void {
+  /** In order, so that each page of the file is visited once. Call what it returns when that is committed. */
+  write(): () => void {
     const rows = [...this.#waiting.walk("", behindAll)];
     if (!this.#isComplete)
       this.#file.checkAround(rows.map(([key]) => key).filter((key) => !this.#cache.has(key)));
-    this.#file.write(rows);
+    const weights = this.#file.write(rows);
+    return () => {
+      for (const [at, [key, value]] of rows.entries())
+        if (value === absent) this.#forget(key);
+        else this.#remember(key, { value, weight: weights[at] });
+      this.#waiting = new SortedMap();
+    };
   }
 
-  written(): void {
-    for (const [key, value] of this.#waiting.walk("", behindAll)) {
-      if (value === absent) this.#cache.delete(key);
-      else this.#remember(key, value);
-    }
-    this.#waiting = new SortedMap();
-  }
-
-  #remember(key: KeyBytes, value: Known<V>): void {
-    this.#cache.set(key, value);
-    if (this.#cache.size <= this.#cachedRowsMax) return;
+  #remember(key: KeyBytes, filed: Filed<V>): void {
+    this.#weight += filed.weight - (this.#cache.get(key)?.weight ?? 0);
+    this.#cache.set(key, filed);
+    if (this.#weight <= this.#cachedRowsMax) return;
     // A quarter at once: to find a Map's oldest key takes as long as there are deleted ones before it.
     this.#isComplete = false;
     for (const oldest of this.#cache.keys()) {
-      if (this.#cache.size <= this.#cachedRowsMax * 0.75) break;
-      this.#cache.delete(oldest);
+      if (this.#weight <= this.#cachedRowsMax * 0.75) break;
+      this.#forget(oldest);
     }
+  }
+
+  #forget(key: KeyBytes): void {
+    this.#weight -= this.#cache.get(key)?.weight ?? 0;
+    this.#cache.delete(key);
   }
 }
 
@@ -187,10 +206,12 @@ class FileRows<V> {
     this.#prefix = `${fromArray(new TextEncoder().encode(name))}\0`;
   }
 
-  get(key: KeyBytes): Known<V> {
+  get(key: KeyBytes): Filed<V> {
     const [keyLength, row, ...neighbours] = this.#db.get(selectOne, [this.#blob(key)])!;
     this.#check(neighbours);
-    return keyLength === null ? absent : this.#entry([keyLength, row])[1];
+    if (keyLength === null) return { value: absent, weight: weightOf(key.length + 1) };
+    const [, value] = this.#entry([keyLength, row]);
+    return { value, weight: weightOf((row as Uint8Array).length) };
   }
 
   range(from: KeyBytes, end: KeyBytes, limit: number): Entry<V>[] {
@@ -217,14 +238,19 @@ class FileRows<V> {
     for (const call of callsFor(selectAround, rows)) this.#check(this.#db.all(...call).flat());
   }
 
-  write(rows: Iterable<[KeyBytes, Known<V>]>): void {
+  /** Returns the weight of each. */
+  write(rows: readonly [KeyBytes, Known<V>][]): number[] {
     const puts: SqlValue[][] = [];
     const drops: SqlValue[][] = [];
-    for (const [key, value] of rows)
-      if (value === absent) drops.push([this.#blob(key)]);
-      else puts.push(withSums(this.#blob(key), packAgain(value)));
+    const weights = rows.map(([key, value]) => {
+      const packed = value === absent ? null : packAgain(value);
+      if (packed === null) drops.push([this.#blob(key)]);
+      else puts.push(withSums(this.#blob(key), packed));
+      return weightOf(key.length + (packed?.length ?? 0));
+    });
     for (const call of callsFor(put, puts)) this.#db.run(...call);
     for (const call of callsFor(drop, drops)) this.#db.run(...call);
+    return weights;
   }
 
   #entry(row: SqlRow): Entry<V> {
