@@ -19,7 +19,7 @@ export const sqlShapes = {
         description: "A list for ? and $1, an object for :name",
       },
       ...settings,
-      cursor: { ...text, maxLength: 65_536, description: "A push query goes on behind this one" },
+      cursor: { ...text, description: "A push query goes on behind this one" },
     },
     ["sql"],
   ),

@@ -348,7 +348,9 @@ test("a resumed push query finds the rows that its table had, and tells of recor
   // Each INSERT takes two offsets: its record, and the marker of its commit.
   await connect(broker.url).admin.deleteRecords("orders", { partition: 0, before: 4 });
 
-  const { cursor } = first.lines.at(-1) as CursorLine;
+  // As long as that of 10,000 partitions.
+  const place = Buffer.from((first.lines.at(-1) as CursorLine).cursor, "base64url").toString();
+  const cursor = Buffer.from(place.padEnd(100_000)).toString("base64url");
   const resumed = await (await sql.post({ sql: query, cursor })).text();
   expect(resumed).toContain('{"row":[3,"de"]}');
   expect(resumed).toContain(" to 3 of orders-0 were deleted before they were read");
