@@ -191,16 +191,11 @@ async function stored(
   const name =
     given.KAFKA_TOPIC ??
     (setting(context.settings, "ksql.output.topic.name.prefix") ?? "") + source.name;
-  const input = sourcesOf(step).find(({ topic }) => topic?.name === name);
-  if (input !== undefined)
-    fail(
-      "invalid_statement",
-      `${printName(source.name)} would read its own results without end, for ${printName(input.name)} lies in the topic ${name} too: name another with KAFKA_TOPIC`,
-    );
   const sink: Stored = {
     ...source,
     topic: { name, keyFormat: formats.KEY, valueFormat: formats.VALUE, ...timestampOf(given) },
   };
+  refuseLoop(sink, step);
   checkStorage(sink);
   const first =
     (await context.describeTopic(model.name)) ??
@@ -212,6 +207,15 @@ async function stored(
     createTopics: await topicsFor(sink, { given, like }, context),
     registerSchemas: parts.flatMap((part) => schemasOf(sink, part, byId[part])),
   };
+}
+
+function refuseLoop(sink: Stored, step: Step): void {
+  const input = sourcesOf(step).find(({ topic }) => topic?.name === sink.topic.name);
+  if (input !== undefined)
+    fail(
+      "invalid_statement",
+      `The query would read its own results without end, for it reads ${printName(input.name)} from the topic ${sink.topic.name}: write to another KAFKA_TOPIC`,
+    );
 }
 
 function keyFallback(
@@ -263,6 +267,7 @@ export async function insertSelect(
   const { step, keys, values } = resultOf(statement.query, "ksql", context);
   if (step.yields !== "stream")
     fail("invalid_statement", `This SELECT gives a table, but ${name} is a stream`);
+  refuseLoop(sink as Stored, step);
   if (step.window?.kind !== sink.window?.kind || step.window?.sizeMs !== sink.window?.sizeMs)
     fail("invalid_statement", `This SELECT and ${name} need one kind and size of window`);
   if (!fits(keys, sink.keys) || !fits(values, sink.values))
