@@ -51,9 +51,9 @@ export const captureSettings = {
     doc: "avro: what Avro does not take in the name of a schema becomes an underscore.",
   }),
   "max.batch.size": int({
-    default: 2_048,
+    default: 950,
     min: 1,
-    doc: "Records that are committed together, up to 950.",
+    doc: "Records that are committed together. More than the default counts as the default.",
   }),
 };
 
