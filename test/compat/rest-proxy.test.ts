@@ -361,6 +361,14 @@ test("v3 finds a schema by its text, its id, its version, or as the latest", asy
   expect(body.failures).toMatchObject([{ id: "e3", error_code: 42205 }]);
 }, 30_000);
 
+test("v3 does not remember a schema by its text, which a stream would hold for its life", async () => {
+  const schema = '{"type":"record","name":"P","fields":[]}'.padEnd(50_000);
+  using set = spyOn(Map.prototype, "set");
+  const { body } = await writeBatch({ type: "AVRO", schema, subject: "padded" });
+  const keys = set.mock.calls.map(([key]) => (typeof key === "string" ? key.length : 0));
+  expect([body.successes.length, keys.filter((chars) => chars > 50_000)]).toEqual([1, []]);
+}, 30_000);
+
 test("objects are found wherever their bytes are cut", () => {
   const objects = fc.array(fc.dictionary(fc.string(), fc.jsonValue({ maxDepth: 2 })));
   fc.assert(

@@ -2,6 +2,7 @@
 //
 // Promise: one that cannot be written does not keep the others from it.
 
+import { createHash } from "node:crypto";
 import type { TopicView } from "../../../../../src/broker/broker.ts";
 import { encodeUtf8, ownText } from "../../../../../src/bytes/unicode.ts";
 import { faultOf, granted } from "../../../../../src/errors.ts";
@@ -27,7 +28,7 @@ import { required } from "./resources.ts";
 /** The members that hold a key's or a value's own JSON. */
 export const rawMembers = ["data"];
 
-/** Schemas that one request remembers, by what its records said. */
+/** Schemas that one request remembers, by a hash of what its records said: a text may be padded to megabytes. */
 const schemasMax = 32;
 /** Each of 500 reports may quote a stored schema's name: that made an answer of 225 MB. */
 const messageCharsMax = 4_000;
@@ -173,7 +174,7 @@ export class RecordWriter {
   }
 
   async #schemaOf(view: TopicView, wanted: WantedSchema): Promise<UsedSchema> {
-    const key = JSON.stringify(wanted);
+    const key = createHash("sha256").update(JSON.stringify(wanted)).digest("base64");
     const schema = this.#schemas.get(key) ?? (await resolveSchema(this.#http, view, wanted));
     if (this.#schemas.size === schemasMax) this.#schemas.clear();
     this.#schemas.set(key, schema);
