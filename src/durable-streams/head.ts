@@ -11,7 +11,7 @@
 // carries the whole state, and a node that knows nothing of a stream reads only from there.
 
 import { parseKnownNames } from "../bytes/numeric-names.ts";
-import { decodeUtf8Lenient, encodeUtf8 } from "../bytes/unicode.ts";
+import { decodeUtf8Lenient, encodeUtf8, ownText } from "../bytes/unicode.ts";
 import type { RecordHeader } from "../records/batch-builder.ts";
 import { streamLimits } from "./limits.ts";
 
@@ -128,7 +128,7 @@ export class Head {
     );
     const producer = producerOf(parsed(marks.get("stream-producer"), rowCharsMax));
     if (producer !== null) this.#remember(producer);
-    this.#seq = marks.get("stream-seq")?.slice(0, streamLimits.textCharsMax) ?? this.#seq;
+    this.#seq = seqOf(marks.get("stream-seq")) ?? this.#seq;
     const state = parsed(marks.get("stream-writers"), stateCharsMax);
     if (Array.isArray(state)) this.#restore(state);
     if (marks.get("stream-closed") === "true")
@@ -137,7 +137,7 @@ export class Head {
 
   #restore([seq, ...rows]: readonly unknown[]): void {
     this.isWhole = true;
-    this.#seq = typeof seq === "string" ? seq.slice(0, streamLimits.textCharsMax) : null;
+    this.#seq = seqOf(seq);
     this.#producers.clear();
     for (const producer of rows.map(producerOf)) if (producer !== null) this.#remember(producer);
   }
@@ -163,6 +163,9 @@ const isSame = (one: Producer, other: Producer | null): boolean =>
   one.id === other?.id && one.epoch === other.epoch && one.seq === other.seq;
 
 const rowOf = ({ id, epoch, seq }: Producer) => [id, epoch, seq];
+
+const seqOf = (text: unknown): string | null =>
+  typeof text === "string" ? ownText(text.slice(0, streamLimits.textCharsMax)) : null;
 
 function producerOf(row: unknown): Producer | null {
   const [id, epoch, seq]: unknown[] = Array.isArray(row) ? row : [];

@@ -7,6 +7,7 @@ import { parseStrictJson } from "../../edge/server/json-reader.ts";
 import { valuesAtOnce } from "../../edge/server/json-values.ts";
 import { parsePath } from "../../edge/server/route-context.ts";
 import { anonymous } from "../../src/authorize.ts";
+import { Head } from "../../src/durable-streams/head.ts";
 import { AclMatcher } from "../../src/security/acl-matcher.ts";
 import { Audit } from "../../src/security/audit.ts";
 import { systemWorld } from "../../src/world.ts";
@@ -30,6 +31,11 @@ const keepers: Record<string, (text: string) => unknown> = {
     club.ask("joinGroup", { newMemberId: "ana", reason });
     club.trial.pass(1_000);
     return club;
+  },
+  "a Stream-Seq that another door wrote"(text) {
+    const head = new Head();
+    head.fold(0, { value: null, headers: [["stream-seq", Buffer.from(text)]] });
+    return head;
   },
   "a cached decision"(text) {
     const matcher = new AclMatcher([]);
