@@ -26,6 +26,9 @@ export interface SchemaSource {
   readonly jsonForm?: JsonForm;
 }
 
+export const charsOf = ({ text, references }: SchemaSource): number =>
+  references.reduce((chars, one) => chars + one.text.length, text.length);
+
 /**
  * named: a value of a union with several branches beside null is always {"its.Name": value}.
  * restProxy: Avro's own JSON is taken before the plain one, and a decimal is given as the string of its bytes.

@@ -1,6 +1,7 @@
 // What holds for values of every type: their order, their equality, their size, and BIGINT's one form.
 
 import { Buffer } from "node:buffer";
+import { SizedCache } from "../sized-cache.ts";
 import { compareDecimals } from "./decimal.ts";
 import { fail } from "./errors.ts";
 import type { SqlType, Value } from "./types.ts";
@@ -118,13 +119,6 @@ export const quoted = (text: string): string =>
 
 /** `make`, which remembers its results for the last few texts: patterns, paths and zones are mostly literals. */
 export function remembering<T>(make: (text: string) => T): (text: string) => T {
-  const known = new Map<string, T>();
-  return (text) => {
-    let made = known.get(text);
-    if (made === undefined) {
-      if (known.size >= 100) known.clear();
-      known.set(text, (made = make(text)));
-    }
-    return made;
-  };
+  const known = new SizedCache<string, T>({ count: 100, size: 1_000_000 });
+  return (text) => known.get(text) ?? known.keep(text, make(text), text.length);
 }

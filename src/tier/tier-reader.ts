@@ -5,6 +5,7 @@
 
 import { Fault } from "../errors.ts";
 import { Semaphore } from "../semaphore.ts";
+import { SizedCache } from "../sized-cache.ts";
 import type { Buckets } from "./buckets.ts";
 import {
   isLost,
@@ -29,9 +30,7 @@ export class TierReader {
   readonly #failed: Failed;
   readonly #requests = new Semaphore(requestsMax);
   readonly #pending = new Map<string, Promise<Uint8Array>>();
-  /** Least recently used first. */
-  readonly #cache = new Map<string, Uint8Array>();
-  #cacheBytes = 0;
+  readonly #cache = new SizedCache<string, Uint8Array>({ count: Infinity, size: cacheBytesMax });
 
   constructor(buckets: Buckets, failed: Failed) {
     this.#buckets = buckets;
@@ -80,14 +79,7 @@ export class TierReader {
 
   async #cached(key: string, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
     const bytes = this.#cache.get(key) ?? (await (this.#pending.get(key) ?? this.#load(key, read)));
-    if (!this.#cache.delete(key)) this.#cacheBytes += bytes.length + overheadBytes;
-    this.#cache.set(key, bytes);
-    for (const [oldest, { length }] of this.#cache) {
-      if (this.#cacheBytes <= cacheBytesMax) break;
-      this.#cache.delete(oldest);
-      this.#cacheBytes -= length + overheadBytes;
-    }
-    return bytes;
+    return this.#cache.keep(key, bytes, bytes.length + overheadBytes);
   }
 
   #load(key: string, read: () => Promise<Uint8Array>): Promise<Uint8Array> {

@@ -8,7 +8,7 @@ import { objectFrom, parseAnyNames, setMember } from "../../bytes/numeric-names.
 import { Mismatch, parseValue, valueDepthMax } from "../../registry/codec.ts";
 import { digitsOf, isJsonObject } from "../../registry/exact-json.ts";
 import { int64, logical, oncePerSchema, scaleOf } from "../data.ts";
-import type { Schema } from "../data.ts";
+import type { Field, Schema } from "../data.ts";
 import { decimalFromBytes, decimalText, unscaledOf } from "../decimal.ts";
 import { fail, member, wrong } from "./json-writer.ts";
 
@@ -178,7 +178,16 @@ function map({ keys, values }: Schema, dialect: ReaderDialect): Reader {
   };
 }
 
+/** By their fields, which all uses of a named type share: a kilobyte of such types may stand for 100,000 fields. */
+const structs = new WeakMap<readonly Field[], { dialect: ReaderDialect; read: Reader }>();
+
 function struct({ fields = [] }: Schema, dialect: ReaderDialect): Reader {
+  if (structs.get(fields)?.dialect !== dialect)
+    structs.set(fields, { dialect, read: newStruct(fields, dialect) });
+  return structs.get(fields)!.read;
+}
+
+function newStruct(fields: readonly Field[], dialect: ReaderDialect): Reader {
   const readers = fields.map(({ name, schema }) => ({ name, read: readerOf(schema, dialect) }));
   return (json) => {
     if (!isJsonObject(json)) throw wrong("an object", json);

@@ -2,6 +2,7 @@
 
 import { Mismatch, valueDepthMax } from "../../registry/codec.ts";
 import { isJsonObject } from "../../registry/exact-json.ts";
+import { SizedCache } from "../../sized-cache.ts";
 import { oncePerSchema, type Schema, type SchemaType } from "../data.ts";
 import { parseJson, readerOf, textReadersOf } from "./json-reader.ts";
 import { anyJson, writersOf, type Writer } from "./json-writer.ts";
@@ -15,8 +16,8 @@ export interface JsonOptions {
   readonly isKey: boolean;
 }
 
-/** Schemas that were read, and topics whose last one is remembered. */
-const cachedMax = 1_000;
+/** Schemas that were read, and topics whose last one is remembered. A character of one takes up to 9 bytes. */
+const cachedMax = { count: 1_000, size: 32_000_000 };
 
 const typesByName = new Map<unknown, SchemaType>([
   ["float", "float32"],
@@ -55,8 +56,8 @@ export function withJavaEscapes(json: string): string {
 /** A schema is often ten times as long as its payload, and the same as the last record's: then it is only compared. */
 function envelopeReader(options: JsonOptions): (topic: string, text: string) => Typed {
   const textReaderOf = textReadersOf(options);
-  const schemas = new Map<string, Schema>();
-  const lastOf = new Map<string, { head: string; schema: Schema }>();
+  const schemas = new SizedCache<string, Schema>(cachedMax);
+  const lastOf = new SizedCache<string, { head: string; schema: Schema }>(cachedMax);
   return (topic, text) => {
     const last = lastOf.get(topic);
     if (last !== undefined && text.startsWith(last.head) && text.endsWith("}")) {
@@ -69,12 +70,10 @@ function envelopeReader(options: JsonOptions): (topic: string, text: string) => 
     }
     const envelope = envelopeOf(text);
     if (envelope.schema === null) return { value: envelope.payload };
-    if (schemas.size >= cachedMax) schemas.clear();
-    if (lastOf.size >= cachedMax) lastOf.clear();
     const head = `{"schema":${anyJson(envelope.schema)},"payload":`;
-    const schema = schemas.get(head) ?? parseSchema(envelope.schema, 0);
-    schemas.set(head, schema);
-    lastOf.set(topic, { head, schema });
+    const schema =
+      schemas.get(head) ?? schemas.keep(head, parseSchema(envelope.schema, 0), head.length);
+    lastOf.keep(topic, { head, schema }, head.length);
     const whole: Schema = { type: "struct", fields: [{ name: "payload", schema }] };
     return { schema, value: (textReaderOf(whole)(text) as { payload: unknown }).payload };
   };

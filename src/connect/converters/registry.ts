@@ -2,7 +2,7 @@
 //
 //   | 0 | the schema's id, 4 bytes | the value in the schema's format |
 //
-// Promise: the registry is asked once for each schema and subject. What it refuses is a DataError; when it cannot be
+// Promise: the registry is asked once for each schema and subject in use. What it refuses is a DataError; when it cannot be
 // reached, the error is an ordinary one. Left to others: each format's mapping to Connect's schemas.
 
 import {
@@ -14,8 +14,14 @@ import {
   type SchemaId,
 } from "../../records/schema-id.ts";
 import { Mismatch, type Codec } from "../../registry/codec.ts";
-import { InvalidSchema, type SchemaSource, type SchemaType } from "../../registry/format.ts";
+import {
+  charsOf,
+  InvalidSchema,
+  type SchemaSource,
+  type SchemaType,
+} from "../../registry/format.ts";
 import { fetchSource, type Stored } from "../../registry/schema-body.ts";
+import { SizedCache } from "../../sized-cache.ts";
 import { bool, int, oneOfClasses, type ConfigOf } from "../config.ts";
 import { DataError, oncePerSchema, type Schema } from "../data.ts";
 import { schemaOfValue } from "../infer.ts";
@@ -38,7 +44,7 @@ export interface Format {
   readerOf(source: SchemaSource): (json: string) => Typed;
 }
 
-/** A few named types that use each other twice stand for millions of fields, and each would get a reader. */
+/** A few named types that use each other twice stand for millions of fields, and each would be walked. */
 export const partsMax = 100_000;
 
 const strategy = oneOfClasses(["TopicName", "RecordName", "TopicRecordName"], /Strategy$/, {
@@ -70,9 +76,12 @@ interface Options {
 interface Registered {
   readonly id: number;
   readonly codec: Codec;
+  /** Of the schema. */
+  readonly chars: number;
 }
 
-const cachedMax = 1_000;
+/** Schemas and their characters, each of which takes up to 30 bytes. */
+const cachedMax = { count: 1_000, size: 16_000_000 };
 
 export function registryConverter(format: Format, options: Options): Converter {
   const schemas = new RegistrySchemas(format, options);
@@ -81,8 +90,8 @@ export function registryConverter(format: Format, options: Options): Converter {
     !settings["auto.register.schemas"] &&
     (settings["use.latest.version"] || settings["use.schema.id"] >= 0);
   const printed = oncePerSchema((schema) => format.print(schema));
-  const writers = new Map<string, Map<string, Registered>>();
-  const readers = new Map<SchemaId, (payload: Uint8Array) => Typed>();
+  const writers = new SizedCache<string, SizedCache<string, Registered>>(cachedMax);
+  const readers = new SizedCache<SchemaId, (payload: Uint8Array) => Typed>(cachedMax);
   return {
     encode(topic, given, value) {
       if (value === null || value === undefined) return null;
@@ -90,11 +99,12 @@ export function registryConverter(format: Format, options: Options): Converter {
       const json = format.writerOf(schema)(value);
       const text = isFixed ? "" : printed(schema!);
       const subject = subjectOf(topic, schema, options);
-      const bySubject = writers.get(text) ?? keep(writers, text, new Map<string, Registered>());
+      const bySubject =
+        writers.get(text) ?? writers.keep(text, new SizedCache(cachedMax), text.length);
       const known = bySubject.get(subject);
       if (known !== undefined) return framed(known, json);
       const found = isFixed ? schemas.fixed(subject) : schemas.register(subject, text);
-      return found.then((registered) => framed(keep(bySubject, subject, registered), json));
+      return found.then((made) => framed(bySubject.keep(subject, made, made.chars), json));
     },
     decode(_topic, wire, headers = []) {
       if (wire === null) return { value: null };
@@ -102,8 +112,9 @@ export function registryConverter(format: Format, options: Options): Converter {
       if (found === null)
         throw new Mismatch("does not begin with a schema's id. Name the converter that wrote it");
       const { id, payload } = found;
-      const read = readers.get(id);
-      return read?.(payload) ?? schemas.reader(id).then((made) => keep(readers, id, made)(payload));
+      const known = readers.get(id);
+      if (known !== undefined) return known(payload);
+      return schemas.reader(id).then(({ read, chars }) => readers.keep(id, read, chars)(payload));
     },
   };
 }
@@ -125,12 +136,6 @@ function subjectOf(topic: string, schema: Schema | undefined, { side, settings }
 
 const framed = ({ id, codec }: Registered, json: string) => frame(id, codec.encode(json));
 
-function keep<K, V>(cache: Map<K, V>, key: K, value: V): V {
-  if (cache.size >= cachedMax) cache.delete(cache.keys().next().value!);
-  cache.set(key, value);
-  return value;
-}
-
 class RegistrySchemas {
   readonly #format: Format;
   readonly #options: Options;
@@ -147,7 +152,7 @@ class RegistrySchemas {
     const verb = settings["auto.register.schemas"] ? "/versions" : "";
     const path = `${subjectPath(subject)}${verb}?normalize=${settings["normalize.schemas"]}`;
     const { id } = await this.#ask(path, { schemaType: type, schema: text });
-    return { id, codec };
+    return { id, codec, chars: text.length };
   }
 
   async fixed(subject: string): Promise<Registered> {
@@ -155,14 +160,15 @@ class RegistrySchemas {
     const stored = await this.#ask(
       id < 0 ? `${subjectPath(subject)}/versions/latest` : schemaPath(id),
     );
-    return { id: id < 0 ? stored.id : id, codec: this.#codecOf(await this.#sourceOf(stored)) };
+    const source = await this.#sourceOf(stored);
+    return { id: id < 0 ? stored.id : id, codec: this.#codecOf(source), chars: charsOf(source) };
   }
 
-  async reader(id: SchemaId): Promise<(payload: Uint8Array) => Typed> {
+  async reader(id: SchemaId) {
     const source = await this.#sourceOf(await this.#ask(schemaPath(id)));
     const codec = this.#codecOf(source);
     const read = this.#format.readerOf(source);
-    return (payload) => read(decoded(codec, payload));
+    return { read: (payload: Uint8Array) => read(decoded(codec, payload)), chars: charsOf(source) };
   }
 
   #codecOf(source: SchemaSource, age: "new" | "existing" = "existing"): Codec {

@@ -10,7 +10,8 @@ import { messageOf } from "../../errors.ts";
 import { frame, splitId, type SchemaId } from "../../records/schema-id.ts";
 import { Mismatch } from "../../registry/codec.ts";
 import { parseExact } from "../../registry/exact-json.ts";
-import { InvalidSchema, type SchemaSource } from "../../registry/format.ts";
+import { charsOf, InvalidSchema, type SchemaSource } from "../../registry/format.ts";
+import { SizedCache } from "../../sized-cache.ts";
 import { fail, SqlError, type SqlCode } from "../errors.ts";
 import { structOf, typesIn, type Column, type Row, type SqlType, type Value } from "../types.ts";
 import { asWritten, avro } from "./avro.ts";
@@ -266,7 +267,7 @@ function json(type: SqlType): ValueCodec<string> {
 }
 
 /** The data behind the id. What it writes is borrowed until the next call. */
-function schemaCodec(language: Language, source: SchemaSource, spec: FormatSpec): ValueCodec {
+function schemaCodec(language: Language, source: SchemaSource, spec: FormatSpec) {
   if (source.type !== language.type) fail("invalid_record", `its schema is of ${source.type}`);
   const [codec, type] = [language.codecOf(source), typeOf(spec)];
   const shape = language.shapeOf(
@@ -280,8 +281,10 @@ function schemaCodec(language: Language, source: SchemaSource, spec: FormatSpec)
   // Rows fit a schema that was made of their columns, but for "NaN" and the infinities, which ksqlDB writes too.
   const isUnchecked = language === jsonSchema && spec.schema === undefined;
   return {
-    read: (bytes) => read(codec.decode(bytes)),
-    write(value) {
+    // A short text may stand for many fields, each of which costs as much as 32 characters do.
+    chars: Math.max(charsOf(source), shape.type ? 32 * [...typesIn(shape.type)].length : 0),
+    read: (bytes: Uint8Array) => read(codec.decode(bytes)),
+    write(value: Value) {
       const text = write(value);
       const plain: unknown = /\d[.E]|\d{16}/.test(text) ? parseExact(text) : parseAnyNames(text);
       const shaped = JSON.stringify(fromPlain(shape, mayBeFiner ? markTimes(plain, type) : plain));
@@ -304,23 +307,22 @@ function unframed(spec: FormatSpec): ValueCodec {
   };
 }
 
-/** Schemas that records name, kept ready. */
-const readersMax = 100;
+/** Schemas that records name, kept ready. A character of one takes about 20 bytes. */
+const readersMax = { count: 100, size: 16_000_000 };
 
 function framed(spec: FormatSpec, schemas: Schemas | undefined): ValueCodec {
   const language = languages[spec.name]!;
-  const readers = new Map<SchemaId, ValueCodec>();
+  const readers = new SizedCache<SchemaId, ValueCodec>(readersMax);
   let writer: { id: number; codec: ValueCodec } | undefined;
   return {
     read(bytes) {
       const { id, payload } =
         splitId(bytes) ?? fail("invalid_record", "it does not begin with a schema's id");
-      if (!readers.has(id)) {
-        if (readers.size >= readersMax) readers.clear();
-        const source = schemas?.sourceOf(id) ?? fail("invalid_record", `there is no schema ${id}`);
-        readers.set(id, schemaCodec(language, source, spec));
-      }
-      return readers.get(id)!.read(payload);
+      const known = readers.get(id);
+      if (known !== undefined) return known.read(payload);
+      const source = schemas?.sourceOf(id) ?? fail("invalid_record", `there is no schema ${id}`);
+      const made = schemaCodec(language, source, spec);
+      return readers.keep(id, made, made.chars).read(payload);
     },
     write(value) {
       writer ??= {
