@@ -152,7 +152,7 @@ export class Producing {
     const held = (pending.held ??= new Map()).set(at, append.batch);
     const end = (batch: Slice | Refusal): void => {
       held.delete(at);
-      if (pending.isEnded) this.#countOverdue(append.batch, -1);
+      if (pending.link.to === null) this.#countOverdue(append.batch, -1);
       this.#submit(pending, at, batch);
       append.batch.release();
       if (this.#lines.get(sender) === line) this.#lines.delete(sender);
@@ -170,10 +170,10 @@ export class Producing {
 
   /** Hands the batch to its log: up to there without an await while this node leads, so what was checked still holds. */
   #submit(pending: PendingProduce, at: number, batch: Slice | Refusal): void {
-    const { request, verified } = pending;
+    const { request, verified, link } = pending;
     const { acks, idempotency, timeoutMs, where, transaction, caller, skipsOffline } = request;
     const { topic: name, partition, conditions } = request.appends[at];
-    const answer = (outcome: AppendOutcome): void => pending.settle(at, outcome);
+    const answer = (outcome: AppendOutcome): void => link.to?.settle(at, outcome);
     if ("ok" in batch) return answer(batch);
     if (this.#parts.shutdown.isOver) return answer(stopping());
     const topic = pending.topics[at];
@@ -323,7 +323,8 @@ class PendingProduce implements Expiring {
   verified: Verified | Refusal | null = null;
   /** Its batches that have not been handed to their logs yet, by place. null: none had to wait. */
   held: Map<number, Slice> | null = null;
-  isEnded = false;
+  /** Cut at the end: a log keeps its callback until the commit, and the request would keep its frame from the collector. */
+  readonly link: { to: PendingProduce | null } = { to: this };
   readonly #onEnd: (pending: PendingProduce) => void;
 
   /** `onEnd` is called once, if it is waited for. */
@@ -334,15 +335,14 @@ class PendingProduce implements Expiring {
   }
 
   settle(at: number, outcome: AppendOutcome): void {
-    if (this.isEnded) return;
     this.outcomes[at] = outcome;
     this.left -= 1;
-    if (this.left === 0 && this.isWaitedFor) this.expire();
+    if (this.left === 0) this.expire();
   }
 
   expire(): void {
-    this.isEnded = true;
-    this.#onEnd(this);
+    this.link.to = null;
+    if (this.isWaitedFor) this.#onEnd(this);
   }
 }
 

@@ -20,24 +20,38 @@ test("the tail cache keeps to its budget with batches that the node has compress
   expect(node.broker.internals.journal.metrics()["cache_entries"]).toBeLessThan(3);
 });
 
-test("batches that wait for a hanging disk do not keep their requests' frames", async () => {
-  const cluster = await BrokerCluster.of(1);
-  const { broker, slabs, diskMs } = cluster.node(1);
-  must(await cluster.until(broker.topics.create({ name: "t" })));
-  must(await cluster.until(cluster.append(1, "t", ["a"])));
-  diskMs.append = 5_000;
-  void cluster.append(1, "t", ["b"]);
-  await cluster.world.run(1_000);
-  const [before, { bytes }] = [slabs.bytesInUse, batchOf("c")];
-  const frame = slabs.allocate(2_000_000);
-  frame.bytes.set(bytes);
-  const batch = partOf(frame, frame.bytes.subarray(0, bytes.length));
-  const appends = [{ topic: "t", partition: 0, batch }];
-  await cluster.until(
-    broker.records.produce({ acks: "all", trusted: false, timeoutMs: 1, appends }),
-  );
-  frame.release();
-  expect(slabs.bytesInUse).toBe(before);
-  await cluster.world.run(10_000);
-  expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a", "b", "c"]);
-});
+test.each([
+  { whose: "the leader's", size: 1, hung: [1], acks: "all" },
+  { whose: "the leader's", size: 1, hung: [1], acks: "none" },
+] as const)(
+  "batches that wait for $whose hanging disk do not keep their requests' frames, with acks $acks",
+  async ({ size, hung, acks }) => {
+    const cluster = await BrokerCluster.of(size);
+    const { broker, slabs } = cluster.node(1);
+    const assignments = [[1, 2].slice(0, size)];
+    must(await cluster.until(broker.topics.create({ name: "t", assignments })));
+    must(await cluster.until(cluster.append(1, "t", ["a"])));
+    for (const nodeId of hung) cluster.node(nodeId).diskMs.append = 5_000;
+    void cluster.append(1, "t", ["b"]);
+    await cluster.world.run(1_500);
+    const [before, { bytes }] = [slabs.bytesInUse, batchOf("c")];
+    const frames: WeakRef<object>[] = [];
+    for (let i = 0; i < 10; i += 1) {
+      const frame = slabs.allocate(2_000_000);
+      frames.push(new WeakRef(frame.bytes.buffer));
+      frame.bytes.set(bytes);
+      const batch = partOf(frame, frame.bytes.subarray(0, bytes.length));
+      const appends = [{ topic: "t", partition: 0, batch }];
+      await cluster.until(broker.records.produce({ acks, trusted: false, timeoutMs: 1, appends }));
+      frame.release();
+      await cluster.world.run(20);
+    }
+    expect(slabs.bytesInUse - before).toBeLessThan(2_000_000);
+    await new Promise(setImmediate);
+    Bun.gc(true);
+    // The collector takes old words of the stack for references.
+    expect(frames.filter((frame) => frame.deref()).length).toBeLessThan(5);
+    await cluster.world.run(12_000);
+    expect((await cluster.until(cluster.read(1, "t"))).join("")).toBe("abcccccccccc");
+  },
+);
