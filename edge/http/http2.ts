@@ -38,11 +38,6 @@ export function speakHttp2(
   const server = createServer({ settings });
   let session: ServerHttp2Session | undefined;
   let underWay = 0;
-  // A session that is closed leaves its socket to the caller, and one that keeps it in a pool never looks at it.
-  const rest = (): void => {
-    const waitMs = session?.closed === true ? waits.lingerMs : waits.idleMs;
-    if (underWay === 0) connection.dueAt = parts.now() + waitMs;
-  };
   server.on("session", (opened) => {
     session = opened;
     opened.on("error", () => undefined);
@@ -58,14 +53,16 @@ export function speakHttp2(
     parts.crowd.take(connection);
     const hasBody = (flags & constants.NGHTTP2_FLAG_END_STREAM) === 0;
     void new Exchange(stream, { parts, connection, headers, hasBody }).answer().finally(() => {
-      underWay -= 1;
-      rest();
+      if (--underWay === 0) connection.dueAt = parts.now() + waits.idleMs;
     });
   });
   server.emit("connection", paced(socket, parts, connection));
+  // A closed session ends its side, but a caller that keeps it in a pool never looks at it. Until then the runtime holds answers.
+  const linger = (): void => void (connection.dueAt = parts.now() + waits.lingerMs);
   return () => {
     session?.close();
-    rest();
+    if (socket.writableFinished) linger();
+    else socket.once("finish", linger);
   };
 }
 

@@ -142,28 +142,53 @@ test.each([
   expect([signals.length, open]).toEqual([8, 3]);
 });
 
-test("a stop does not wait for an idle caller to close its side", async () => {
-  const waitedMs: number[] = [];
-  const server = new HttpServer({
+const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+
+/** Its time runs twenty times as fast. `waited` hears of each timer that ends. */
+async function hastyServer(body: Uint8Array | null, waited: (ms: number) => void) {
+  return new HttpServer({
     listen: await onNode({ hostname: "127.0.0.1", port: 0, allowHalfOpen: true }),
     world: {
       ...systemWorld,
       monotonic: () => systemWorld.monotonic() * 20,
       setTimer: (ms, work) =>
         systemWorld.setTimer(ms / 20, () => {
-          waitedMs.push(ms);
+          waited(ms);
           work();
         }),
     },
     connectionsMax: 10,
     heldBytesMax: 1e9,
     speakHttp2,
-    answer: () => ({ status: 200, headers: {}, body: null }),
+    answer: () => ({ status: 200, headers: {}, body }),
   });
+}
+
+test("a stop does not wait for an idle caller to close its side", async () => {
+  const waitedMs: number[] = [];
+  const server = await hastyServer(null, (ms) => waitedMs.push(ms));
   const socket = connectTcp({ host: "127.0.0.1", port: server.port, allowHalfOpen: true });
-  socket.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0");
+  socket.write(`${preface}\0\0\0\x04\0\0\0\0\0`);
   await once(socket, "data");
   await server.stop(30_000);
   socket.destroy();
   expect(waitedMs).not.toContain(30_000);
+});
+
+test.each(["caller", "node"])("a slow reader gets all though the %s says GOAWAY", async (who) => {
+  const body = new Uint8Array(20_000_000);
+  let sweeps = 0;
+  const server = await hastyServer(body, (ms) => {
+    if (ms !== 1_000) return;
+    if (++sweeps === 3 && who === "node") void server.stop(300_000);
+    if (sweeps === 8) socket.resume();
+  });
+  const socket = connectTcp({ host: "127.0.0.1", port: server.port }).pause();
+  const windows = "00000604000000000000044000000000000408000000000040000000";
+  socket.write(preface);
+  socket.write(`${windows}000006010500000001828684010161`, "hex");
+  if (who === "caller") socket.write(`00000807${"00".repeat(13)}`, "hex");
+  await once(socket, "end");
+  await server.stop(0);
+  expect(socket.bytesRead).toBeGreaterThan(body.length);
 });
