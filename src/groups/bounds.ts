@@ -9,13 +9,11 @@ import {
   configsState,
   configuredGroups,
   groupIds,
-  groupState,
-  offsetsState,
   shareState,
   type ConsumerState,
 } from "./group-state.ts";
 import { nodeIsFull, type Counts } from "../coordinator/node-room.ts";
-import { countPending, pendingOffsets } from "./pending-offsets.ts";
+import { countPending, isStored, pendingOffsets } from "./pending-offsets.ts";
 import type { KeyOf } from "./record-types.ts";
 import type { GroupRequest, RequestOf } from "./requests.ts";
 import {
@@ -78,7 +76,7 @@ function tooLong(code: "invalid_group_id" | "invalid_request", what: string): Re
 /** Why a group that nobody knows yet finds no place; null: it does, or it is known. Clients try again later. */
 export function noPlaceFor(turn: Turn, groupId: string): Refusal | null {
   const { memory, settings, states } = turn;
-  const kinds = [groupState, shareState, offsetsState, configsState];
+  const kinds = [shareState, configsState, isStored];
   if (memory.classic.has(groupId) || kinds.some((stateOf) => stateOf(states, groupId))) return null;
   if (fits(turn, "groups", settings.groupsMax - 1)) {
     const refusal = noRoomFor(turn, textBytes(groupId), "newGroup");

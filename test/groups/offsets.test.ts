@@ -228,3 +228,11 @@ test.each(["deleteGroup", "deleteOffsets"] as const)(
     expect(pendingOffsets(club.trial.states)).toEqual([]);
   },
 );
+
+test("a group whose first offset waits for a transaction has its place, also the last one", () => {
+  const club = new Club({ orders: 4 }, { groupsMax: 1 });
+  const transaction = { producerId: 7 } as NonNullable<RequestOf<"commitOffsets">["transaction"]>;
+  club.commit({ 0: 5 }, { transaction });
+  club.commit({ 1: 5 }, { transaction });
+  expect(pendingOffsets(club.trial.states)).toHaveLength(2);
+});

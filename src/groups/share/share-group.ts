@@ -6,8 +6,8 @@
 
 import { refuse, type Refusal } from "../../errors.ts";
 import { noPlaceForMember, tooMuchSaid } from "../bounds.ts";
-import { configsState, groupState, offsetsState, shareState } from "../group-state.ts";
-import { pendingRecordsOf } from "../pending-offsets.ts";
+import { configsState, shareState } from "../group-state.ts";
+import { isStored } from "../pending-offsets.ts";
 import type { AnswerOf, DescribedGroup, GroupRequest, RequestOf } from "../requests.ts";
 import { shareMemberBytes, sumOf } from "../sizes.ts";
 import type { Turn } from "../turn.ts";
@@ -47,11 +47,7 @@ export function useShareGroup(
   const { states, memory } = turn;
   if (groupId === "") return refuse("invalid_group_id", "A group has a name");
   if (shareState(states, groupId) === undefined) {
-    const isTaken =
-      memory.classic.has(groupId) ||
-      (groupState(states, groupId) ?? offsetsState(states, groupId)) !== undefined ||
-      pendingRecordsOf(states, groupId).length > 0;
-    if (isTaken)
+    if (memory.classic.has(groupId) || isStored(states, groupId))
       return refuse("inconsistent_group_protocol", `Group ${groupId} is not a share group.`);
     turn.write([epochRecord(groupId, 0)]);
   }
