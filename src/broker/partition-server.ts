@@ -6,6 +6,7 @@
 // (partition-verbs.ts).
 
 import { assert } from "../assert.ts";
+import { privateSlice } from "../bytes/slab-pool.ts";
 import type { SlabPool } from "../bytes/slab.ts";
 import { controllerLogId, type Controller } from "../cluster/controller.ts";
 import { refuse, refusalOf, type Refusal } from "../errors.ts";
@@ -221,8 +222,8 @@ export class PartitionServer {
     // Its sender has walked the records; what this node's own log relies on is looked at again.
     const header = inspectBatch(body);
     if (!header.ok) return Promise.resolve({ head: header });
-    const batch = this.#parts.slabs.allocate(body.length);
-    batch.bytes.set(body);
+    const batch = partition.stalls ? privateSlice(body) : this.#parts.slabs.allocate(body.length);
+    if (batch.slab >= 0) batch.bytes.set(body);
     return new Promise((resolve) => {
       const request = { ...question, batch, origin };
       // Followers whose disks hang neither commit nor depose: the call would keep a place that others need.

@@ -64,7 +64,7 @@ export class Producing {
   readonly #overdue = new Map<ArrayBufferLike, number>();
   /** Of those slabs. */
   #overdueBytes = 0;
-  /** While the disk stalls, logs get copies: they count a batch's own bytes, and would keep its slab. */
+  /** While the disk stalls, or their commits, logs get copies: they count a batch's own bytes, and would keep its slab. */
   #disk = { stalls: false, seenAt: -Infinity };
   readonly counters = { requests: 0, batches: 0, bytes: 0, refused: 0 };
   /** From a request to its answer. */
@@ -187,9 +187,10 @@ export class Producing {
     const verification = verified?.logs.has(log) === true ? verified.verification : undefined;
     const { timestampType, minInsyncReplicas } = topic.settings;
     const stampTime = timestampType === "LogAppendTime";
+    const stalls = this.#disk.stalls || log.here?.stalls === true;
     log.append(
       {
-        batch: this.#disk.stalls ? privateSlice(new Uint8Array(batch.bytes)) : batch,
+        batch: stalls ? privateSlice(new Uint8Array(batch.bytes)) : batch,
         acks,
         conditions,
         idempotency,

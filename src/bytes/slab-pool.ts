@@ -91,7 +91,7 @@ class Pool implements SlabPool {
   readonly #free: Slab[] = [];
   /** Shared memory cannot be freed by hand: it stays until each thread that saw it has had a full collection. */
   readonly #uncollected: WeakRef<SharedArrayBuffer>[] = [];
-  readonly #current: Record<SliceUse, Slab | null> = { request: null, cache: null };
+  readonly #current: Record<SliceUse, Slab | null> = { request: null, cache: null, private: null };
   #nextNumber = 1;
   #bytesInUse = 0;
   #bytesAllocated = 0;
@@ -140,7 +140,9 @@ class Pool implements SlabPool {
     if (--slab.live > 0) return;
     this.#bytesInUse -= slab.buffer.byteLength;
     slab.used = 0;
-    if (slab !== this.#current.request && slab !== this.#current.cache) this.#retire(slab);
+    const current = this.#current;
+    if (slab !== current.request && slab !== current.cache && slab !== current.private)
+      this.#retire(slab);
   }
 
   #slabWithRoom(length: number, use: SliceUse): Slab {

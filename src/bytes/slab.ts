@@ -21,8 +21,9 @@ export interface Slice {
   release(): void;
 }
 
-/** Each use has slabs of its own: a copy that stays in the cache would keep the dead originals beside it in memory. */
-export type SliceUse = "request" | "cache";
+/** Each use has slabs of its own: a copy that stays in the cache would keep the dead originals beside it in memory.
+ *  "private": copies of batches that were in no slab; those of a log that stalls would each keep a slab of others' entries. */
+export type SliceUse = "request" | "cache" | "private";
 
 export interface SlabPool {
   /** Room for `length` bytes, uninitialised, held once by the caller. Larger than a slab: a slab of its own.

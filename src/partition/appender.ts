@@ -51,6 +51,9 @@ import { otherEpoch, rankOf, type Seal } from "./seal.ts";
 /** Proposed in one turn at most, so that one partition's copies do not hold up the others. */
 const turnBytesMax = 2 * limits.entryBytesMax;
 
+/** Longer than a commit takes across any regions, ms. */
+const stallMs = 1_000;
+
 /** An entry that was proposed, with the appends or the command in it. */
 type EntryUnderWay = Proposal<readonly Pending[]>;
 
@@ -86,6 +89,11 @@ export class Appender {
   /** Offset that the next record gets; only while the replica is ready. */
   get logEnd(): number {
     return this.#nextOffset;
+  }
+
+  get stalls(): boolean {
+    const { open } = this.#proposer;
+    return open.length > 0 && this.#now() - open[0].time > stallMs;
   }
 
   /** As it will be when all that is under way has committed; only while the replica is ready. */

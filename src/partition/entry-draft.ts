@@ -70,9 +70,10 @@ export function dataDraft(
 
 /** Always in a slab: the tail cache counts no other memory. */
 function joined(appends: readonly PendingAppend[], slabs: SlabPool): Slice {
-  if (appends.length === 1 && appends[0].batch.slab >= 0) return appends[0].batch.retain();
+  const isInSlab = appends[0].batch.slab >= 0;
+  if (appends.length === 1 && isInSlab) return appends[0].batch.retain();
   const length = appends.reduce((sum, append) => sum + append.batch.bytes.length, 0);
-  const slice = slabs.allocate(length, "cache");
+  const slice = slabs.allocate(length, isInSlab ? "cache" : "private");
   let at = 0;
   for (const { batch } of appends) {
     slice.bytes.set(batch.bytes, at);

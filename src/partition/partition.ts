@@ -269,6 +269,11 @@ export class Partition {
     void this.#appendWhenReady(request, answer);
   }
 
+  /** Commits are overdue, as while followers' disks hang: what is appended stays in memory, with its whole slab. */
+  get stalls(): boolean {
+    return this.#appender.stalls;
+  }
+
   /** This replica leads, and takes the producer's next batch without a verification. */
   isInTransaction(producerId: number, producerEpoch: number): boolean {
     return this.replica.ready && isOpenIn(this.#appender.producer(producerId), producerEpoch);

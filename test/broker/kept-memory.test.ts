@@ -21,19 +21,21 @@ test("the tail cache keeps to its budget with batches that the node has compress
 });
 
 test.each([
-  { whose: "the leader's", size: 1, hung: [1], acks: "all" },
-  { whose: "the leader's", size: 1, hung: [1], acks: "none" },
+  { whose: "the leader's", size: 1, acks: "all" },
+  { whose: "the leader's", size: 1, acks: "none" },
+  { whose: "a follower's", size: 2, acks: "leader" },
 ] as const)(
   "batches that wait for $whose hanging disk do not keep their requests' frames, with acks $acks",
-  async ({ size, hung, acks }) => {
+  async ({ size, acks }) => {
     const cluster = await BrokerCluster.of(size);
     const { broker, slabs } = cluster.node(1);
-    const assignments = [[1, 2].slice(0, size)];
-    must(await cluster.until(broker.topics.create({ name: "t", assignments })));
+    const replicas = [[1, 2].slice(0, size)];
+    must(await cluster.until(broker.topics.create({ name: "t", replicas })));
     must(await cluster.until(cluster.append(1, "t", ["a"])));
-    for (const nodeId of hung) cluster.node(nodeId).diskMs.append = 5_000;
+    const { diskMs } = cluster.node(size);
+    diskMs.append = 2_000;
     void cluster.append(1, "t", ["b"]);
-    await cluster.world.run(1_500);
+    await cluster.world.run(1_200);
     const [before, { bytes }] = [slabs.bytesInUse, batchOf("c")];
     const frames: WeakRef<object>[] = [];
     for (let i = 0; i < 10; i += 1) {
@@ -51,7 +53,8 @@ test.each([
     Bun.gc(true);
     // The collector takes old words of the stack for references.
     expect(frames.filter((frame) => frame.deref()).length).toBeLessThan(5);
-    await cluster.world.run(12_000);
-    expect((await cluster.until(cluster.read(1, "t"))).join("")).toBe("abcccccccccc");
+    diskMs.append = 1;
+    await cluster.world.run(1_000);
+    expect(await cluster.until(cluster.read(1, "t"))).toEqual("abcccccccccc".split(""));
   },
 );
