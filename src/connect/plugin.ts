@@ -7,7 +7,7 @@
 //
 //   DataError        of a sink's write(): the batch is halved until the record is found, which becomes a dead letter or,
 //                    with errors.tolerance=none, fails the task
-//   RetriableError   of a sink's write() or flush(): the same call again, after a back-off, for as long as it takes
+//   RetriableError   of a sink's open(), write() or flush(): the same call again, after a back-off, for as long as it takes
 //   anything else    the task starts anew from what was committed, after a back-off; its status shows the message
 
 import { pause as pauseUnlessAborted, type World } from "../world.ts";

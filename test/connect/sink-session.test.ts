@@ -5,6 +5,8 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { connect } from "../../edge/client/client.ts";
 import type { ConnectorSpec } from "../../src/connect/connector-spec.ts";
+import { sqlSink } from "../../src/connect/connectors/sql/sink.ts";
+import { RetriableError } from "../../src/connect/plugin.ts";
 import { run } from "../../src/connect/runtime/connector-job.ts";
 import { groupOffsets } from "../../src/connect/runtime/offsets.ts";
 import type { Task } from "../../src/jobs/task.ts";
@@ -77,4 +79,12 @@ test("later tasks renew the offset behind retried letters, which would else expi
   expect(commits.mock.calls.flatMap(([, how]) => how?.offsets?.offsets)).toContainEqual(
     expect.objectContaining({ topic: "kept-dead", offset: 1 }),
   );
+});
+
+test("a target that is away as the task begins is waited for", async () => {
+  using opens = spyOn(sqlSink, "open").mockRejectedValueOnce(new RetriableError("away"));
+  await broker.send("late", [{ value: { id: 1 } }]);
+  database.exec("CREATE TABLE late (id)");
+  await copy("late", 1);
+  expect(opens).toHaveBeenCalledTimes(2);
 });

@@ -68,15 +68,16 @@ export class Delivery {
 
   /** The first record of each partition that is not stored yet. */
   async flush(how: { closing: boolean; reached: readonly Origin[] }): Promise<readonly Origin[]> {
-    return (await this.#persist(async () => await this.#parts.writer.flush?.(how))) ?? [];
+    const { instance, writer } = this.#parts;
+    return (await persist(instance, async () => await writer.flush?.(how))) ?? [];
   }
 
   async #write(pairs: readonly Pair[]): Promise<Obstacle | null> {
     if (pairs.length === 0) return null;
-    const { writer, progress } = this.#parts;
+    const { instance, writer, progress } = this.#parts;
     const records = pairs.map(([record]) => record);
     try {
-      await this.#persist(() => writer.write(records));
+      await persist(instance, () => writer.write(records));
       progress.done(records.length);
       return null;
     } catch (thrown) {
@@ -130,27 +131,24 @@ export class Delivery {
       `Record ${placeOf(first)} at offset ${first.offset} is too large for ${topic}, which got only its position`,
     );
   }
+}
 
-  /** Until it is done, or the task ends. */
-  async #persist<T>(call: () => Promise<T>): Promise<T> {
-    const { context } = this.#parts.instance;
-    const tell = (warning: string | null): void => context.warn("target", warning);
-    for (let waitMs: number = retryMs.first; ; waitMs = Math.min(2 * waitMs, retryMs.max)) {
-      const slow = context.world.setTimer(slowMs, () =>
-        tell("The target has not answered for 30 s"),
-      );
-      try {
-        const result = await call().finally(() => slow.cancel());
-        tell(null);
-        return result;
-      } catch (thrown) {
-        const isRetriable = thrown instanceof Error && thrown.name === "RetriableError";
-        slow.cancel();
-        tell(isRetriable ? `Trying again until the target takes it: ${thrown.message}` : null);
-        if (!isRetriable || context.signal.aborted) throw thrown;
-        context.log("warn", `${thrown.message}. Next try in ${waitMs} ms`);
-        await pause(context, waitMs);
-      }
+/** Calls a sink again after each RetriableError, until it is done or the task ends. */
+export async function persist<T>({ context }: Instance, call: () => Promise<T>): Promise<T> {
+  const tell = (warning: string | null): void => context.warn("target", warning);
+  for (let waitMs: number = retryMs.first; ; waitMs = Math.min(2 * waitMs, retryMs.max)) {
+    const slow = context.world.setTimer(slowMs, () => tell("The target has not answered for 30 s"));
+    try {
+      const result = await call().finally(() => slow.cancel());
+      tell(null);
+      return result;
+    } catch (thrown) {
+      const isRetriable = thrown instanceof Error && thrown.name === "RetriableError";
+      slow.cancel();
+      tell(isRetriable ? `Trying again until the target takes it: ${thrown.message}` : null);
+      if (!isRetriable || context.signal.aborted) throw thrown;
+      context.log("warn", `${thrown.message}. Next try in ${waitMs} ms`);
+      await pause(context, waitMs);
     }
   }
 }

@@ -17,7 +17,7 @@ import type { Sink, SinkPartition, SinkWriter } from "../plugin.ts";
 import { assign, describe, placeOf, readBy, seenBySink, shapeOf, topicsOf } from "./assignment.ts";
 import type { Assigned, SinkSettings } from "./assignment.ts";
 import { deadLetterBytesMax, revived, type Letter } from "./dead-letters.ts";
-import { Delivery } from "./delivery.ts";
+import { Delivery, persist } from "./delivery.ts";
 import type { Instance } from "./instance.ts";
 import { createTopic, StoredOffsets } from "./offsets.ts";
 import type { Progress } from "./progress.ts";
@@ -71,7 +71,8 @@ export class SinkSession {
     let writer: SinkWriter | undefined;
     try {
       const seen = partitions.map(seenBySink);
-      writer = await module.open({ ...context, signal: over.signal, partitions: seen, rewinds });
+      const given = { ...context, signal: over.signal, partitions: seen, rewinds };
+      writer = await persist(this.#instance, async () => await module.open(given));
       const starts = this.#starts(partitions, writer);
       this.#reach(starts);
       // After a crash the target is ahead of the group, and a change of offsets goes on from the group's.
