@@ -7,6 +7,7 @@ import { daysOf } from "../../../src/connect/connectors/capture/column-type.ts";
 import { Inbox } from "../../../src/connect/connectors/capture/inbox.ts";
 import { settingErrors } from "../../../src/connect/connectors/capture/settings.ts";
 import { documentOf, jsonOf } from "../../../src/connect/connectors/mongodb/document-text.ts";
+import { mongodb } from "../../../src/connect/connectors/mongodb/mongodb.ts";
 import { mongodbSettings } from "../../../src/connect/connectors/mongodb/settings.ts";
 import { postgres } from "../../../src/connect/connectors/postgres/postgres.ts";
 import { postgresSettings } from "../../../src/connect/connectors/postgres/settings.ts";
@@ -80,6 +81,21 @@ test.each([
   );
   const context = { ...given, offset: () => null, preview: true };
   expect(capture(context, database as unknown as Database).next()).rejects.toThrow(thrown);
+});
+
+test("a MongoDB that is out of reach is told of while the driver still waits for it", async () => {
+  const settings = {
+    "topic.prefix": "p",
+    "mongodb.connection.string": "mongodb://127.0.0.1:1",
+    "mongodb.server.selection.timeout.ms": "3000",
+  };
+  const over = new AbortController();
+  const told = Promise.withResolvers<string>();
+  const warn = (_: string, message: string | null) => void (message && told.resolve(message));
+  const given = contextOf(mongodb, settings, over.signal);
+  const batches = mongodb.read({ ...given, warn, offset: () => null, preview: false });
+  batches[Symbol.asyncIterator]().next().catch(told.reject);
+  expect(await told.promise.finally(() => over.abort())).toContain("127.0.0.1:1");
 });
 
 test("a batch fits a commit, though each record has a partition of its own", () => {

@@ -213,11 +213,17 @@ export class MongodbDatabase implements Database {
     const mongodb = await driver("mongodb", () => import("mongodb"));
     const options = await optionsOf(this.#context);
     this.#context.signal.throwIfAborted();
-    this.#session ??= {
-      mongodb,
-      client: new mongodb.MongoClient(this.#context.config["mongodb.connection.string"], options),
-    };
-    return this.#session;
+    if (this.#session !== null) return this.#session;
+    const context = this.#context;
+    const client = new mongodb.MongoClient(context.config["mongodb.connection.string"], options);
+    // The driver waits 30 s for a primary without a word, and the task looks well meanwhile.
+    client.on("topologyDescriptionChanged", ({ newDescription }) => {
+      const servers = [...newDescription.servers.values()];
+      const error =
+        servers.every((one) => !one.isWritable) && servers.find((one) => one.error)?.error;
+      context.warn("primary", error ? `Cannot reach MongoDB's primary: ${error.message}` : null);
+    });
+    return (this.#session = { mongodb, client });
   }
 }
 
