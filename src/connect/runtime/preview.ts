@@ -33,6 +33,10 @@ export async function preview(instance: Instance, host: TaskContext): Promise<Pr
     for await (const given of records) {
       const record = pipeline.transform(given);
       if (record === null) continue;
+      if (module.type === "source" && !/^(?!\.\.?$)[\w.-]{1,249}$/.test(record.topic))
+        throw new Error(
+          `A topic's name must be 1 to 249 of a-z A-Z 0-9 . _ -, got "${record.topic}"`,
+        );
       if (shown.push(await show(plain, record)) === recordsMax) return over.abort();
       timer.cancel();
       timer = host.world.setTimer(waitMs.further, late.resolve);

@@ -40,7 +40,7 @@ for (const [name, find, start] of kinds) {
     afterAll(() => server.stop());
     tableSuite(subjectOf(server));
     unfitTests(subjectOf(server));
-    logSuite(subjectOf(server));
+    logSuite(subjectOf(server), name);
     charsetTest(subjectOf(server));
     signTests(subjectOf(server));
     limitTest(server);
@@ -231,7 +231,7 @@ function versioningTests(subject: Subject): void {
   });
 }
 
-function logSuite(subject: Subject): void {
+function logSuite(subject: Subject, name: string): void {
   test("a log that is purged stops the task, until the tables may be read anew", async () => {
     await using trial = await trialOf(subject, items);
     const { reading, run } = trial;
@@ -277,6 +277,17 @@ function logSuite(subject: Subject): void {
       await reading.until(() => story(reading).length === 2);
     },
   );
+
+  test("a preview names the right to follow the log, where the server tells of it", async () => {
+    await using trial = await trialOf(
+      subject,
+      `${items}; CREATE USER viewer@localhost IDENTIFIED BY 'secret';
+       GRANT SELECT, REPLICATION CLIENT ON *.* TO viewer@localhost`,
+      { "database.user": "viewer", "database.password": "secret" },
+    );
+    const failure = await failureOf(trial.reading.run({ preview: true }));
+    expect(failure).toMatch(name === "MariaDB" ? /^no failure/ : /REPLICATION SLAVE privilege/);
+  });
 
   test("a second reader of the same server id is named, and is no gap", async () => {
     await using trial = await trialOf(subject, items);

@@ -28,7 +28,9 @@ export class MysqlDatabase implements Database {
   }
 
   async check(): Promise<void> {
-    await this.join(null);
+    const { file } = offsetOf(await this.join(null));
+    // In MySQL this takes the right to follow the log. To follow it would end a task of the same server id.
+    await this.#joined!.connection.query("SHOW BINLOG EVENTS IN ? LIMIT 1", [file]);
     this.#joined = null;
   }
 
