@@ -12,9 +12,9 @@ test("a preview tells that it has waited for a source in vain", async () => {
 });
 
 test("a preview refuses a source's topic that cannot be made", () => {
-  const read = () => [{ records: [{ topic: "a b", value: 1 }] }];
+  const records = [{ topic: "a b", value: 1 }];
   const pipeline = { transform: (record: unknown) => record };
-  const instance = { module: { type: "source", read }, pipeline, raw: {} };
+  const instance = { module: { type: "source", read: () => [{ records }] }, pipeline, raw: {} };
   const world = { setTimer: () => ({ cancel() {} }) };
   expect(preview(instance as never, { world } as never)).rejects.toThrow('got "a b"');
 });

@@ -82,7 +82,9 @@ test("later tasks renew the offset behind retried letters, which would else expi
 });
 
 test("a target that is away as the task begins is waited for", async () => {
-  using opens = spyOn(sqlSink, "open").mockRejectedValueOnce(new RetriableError("away"));
+  using opens = spyOn(sqlSink, "open").mockImplementationOnce(() =>
+    Promise.reject(new RetriableError("away")),
+  );
   await broker.send("late", [{ value: { id: 1 } }]);
   database.exec("CREATE TABLE late (id)");
   await copy("late", 1);

@@ -223,7 +223,8 @@ export class MongodbDatabase implements Database {
         servers.every((one) => !one.isWritable) && servers.find((one) => one.error)?.error;
       context.warn("primary", error ? `Cannot reach MongoDB's primary: ${error.message}` : null);
     });
-    return (this.#session = { mongodb, client });
+    this.#session = { mongodb, client };
+    return this.#session;
   }
 }
 
