@@ -3,7 +3,7 @@
 // A subscription has no ACLs of its own. DESCRIBE on its group shows it; who may read its group and its topics may change it;
 // to everybody else it is not there. Left to others: all that it does (src/push).
 
-import { topicNameFault } from "../../src/cluster/topic-names.ts";
+import { topicNameFault } from "../../src/legal-topic-name.ts";
 import { Fault, faultOf, refuse, type Refusal } from "../../src/errors.ts";
 import type { Guard, Push } from "../../src/push/push.ts";
 import type { Settings, Subscription } from "../../src/push/subscription.ts";

@@ -21,7 +21,7 @@ import {
   type Reader,
 } from "../broker/call-fields.ts";
 import { crc32c } from "../bytes/crc32c.ts";
-import { topicNameFault } from "../cluster/topic-names.ts";
+import { topicNameFault } from "../legal-topic-name.ts";
 import { Fault } from "../errors.ts";
 import { limits } from "../limits.ts";
 

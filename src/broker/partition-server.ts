@@ -222,6 +222,7 @@ export class PartitionServer {
     // Its sender has walked the records; what this node's own log relies on is looked at again.
     const header = inspectBatch(body);
     if (!header.ok) return Promise.resolve({ head: header });
+    // The body is this call's own.
     const batch = partition.stalls ? privateSlice(body) : this.#parts.slabs.allocate(body.length);
     if (batch.slab >= 0) batch.bytes.set(body);
     return new Promise((resolve) => {

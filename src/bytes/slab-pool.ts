@@ -33,7 +33,7 @@ export function createSlabPool(options: SlabPoolOptions = {}): SlabPool {
   );
 }
 
-/** A slice over private memory that no Worker can see: for disks in memory and for tests. */
+/** A slice over private memory that no Worker can see: for batches that are compressed here or wait for long, disks in memory, and tests. */
 export function privateSlice(bytes: Uint8Array): Slice {
   return new CountedSlice(null, -1, bytes.byteOffset, bytes);
 }

@@ -1,6 +1,6 @@
 // rivulet acl: add, remove, list.
 
-import { topicNameFault } from "../cluster/topic-names.ts";
+import { topicNameFault } from "../legal-topic-name.ts";
 import type { Options } from "../options/table.ts";
 import { clusterName, type Acl } from "../security/acls.ts";
 import { principalOf } from "../security/principals.ts";

@@ -8,7 +8,7 @@ import {
 } from "../../src/durable-streams/head.ts";
 import { streamLimits } from "../../src/durable-streams/limits.ts";
 import { matches, topicOf } from "../../src/durable-streams/names.ts";
-import { topicNameFault } from "../../src/cluster/topic-names.ts";
+import { topicNameFault } from "../../src/legal-topic-name.ts";
 import { webhookFault } from "../../edge/server/compat/durable-streams/subscriptions.ts";
 
 const value = new Uint8Array([1]);

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import * as fc from "fast-check";
-import { collisionKey, topicNameFault } from "../../src/cluster/topic-names.ts";
+import { collisionKey } from "../../src/cluster/topic-names.ts";
+import { topicNameFault } from "../../src/legal-topic-name.ts";
 import { S2Error } from "../../src/s2/errors.ts";
 import { topicOf } from "../../src/s2/names.ts";
 import type { AppendInput } from "../../src/s2/records.ts";

@@ -1,6 +1,7 @@
 // The first records that a connector would write, behind its transforms and as plain JSON. Nothing is written or committed.
 
 import type { TaskContext } from "../../jobs/task.ts";
+import { topicNameFault } from "../../legal-topic-name.ts";
 import { parseConfig, type RawConfig } from "../config.ts";
 import { sinkSettings, type PreviewRecord } from "../connector-spec.ts";
 import { isJson, type Wire } from "../converters/converter.ts";
@@ -33,10 +34,8 @@ export async function preview(instance: Instance, host: TaskContext): Promise<Pr
     for await (const given of records) {
       const record = pipeline.transform(given);
       if (record === null) continue;
-      if (module.type === "source" && !/^(?!\.\.?$)[\w.-]{1,249}$/.test(record.topic))
-        throw new Error(
-          `A topic's name must be 1 to 249 of a-z A-Z 0-9 . _ -, got "${record.topic}"`,
-        );
+      const fault = module.type === "source" ? topicNameFault(record.topic) : null;
+      if (fault !== null) throw new Error(`Cannot name a topic so: ${fault}`);
       if (shown.push(await show(plain, record)) === recordsMax) return over.abort();
       timer.cancel();
       timer = host.world.setTimer(waitMs.further, late.resolve);

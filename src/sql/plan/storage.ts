@@ -1,5 +1,6 @@
 // How a source lies in its topic: formats, schemas, timestamp and the topic itself. Shared by CREATE with and without AS.
 
+import { topicNameFault } from "../../legal-topic-name.ts";
 import { schemaPath, subjectPath } from "../../records/schema-id.ts";
 import {
   caseHint,
@@ -225,7 +226,7 @@ export async function topicsFor(
   context: Planning,
 ): Promise<NewTopic[]> {
   const { name } = source.topic;
-  if (!/^[\w.-]{1,249}$/.test(name) || /^\.\.?$/.test(name))
+  if (topicNameFault(name) !== null)
     invalid("KAFKA_TOPIC", "be up to 249 letters, digits, '.', '_' and '-'", name);
   const policy = source.kind === "stream" ? "delete" : source.window ? "compact,delete" : "compact";
   if (policy === "compact" && given.RETENTION_MS !== undefined)
