@@ -40,6 +40,13 @@ export interface InputsOptions {
   readonly shards: number;
 }
 
+/** Of the highest time of the sources. `at`: monotonic ms. */
+interface Rise {
+  readonly at: number;
+  readonly tick: number;
+  readonly time: number;
+}
+
 /** For a partition out of reach: longer than a failover or a late page, which must not cost a join its rows. */
 const awaitMsMax = 30_000;
 /** A time further ahead of the clock is a mistake, and would close every window. */
@@ -51,22 +58,24 @@ export class Inputs {
   readonly #globals = new Set<InputTopic>();
   readonly #timed: readonly InputTopic[];
   readonly #bell: Bell;
+  readonly #tick: () => number;
   #failure: { readonly error: unknown } | null = null;
   #isHeldUp = false;
-  /** Each rise of the highest time of the sources, from the last that is `idleMs` old. `at`: monotonic ms. */
-  readonly #rises = [{ at: -Infinity, time: -1 }];
+  /** From the last that is settled. */
+  readonly #rises: Rise[] = [{ at: -Infinity, tick: -1, time: -1 }];
 
   constructor(options: InputsOptions) {
     const { client, world, signal, warn } = options;
     let tick = 0;
     this.#options = options;
     this.#bell = new Bell(world);
+    this.#tick = () => ++tick;
     const changed = (): void => this.#bell.ring();
     const failed = (error: unknown): void => {
       this.#failure ??= { error };
       changed();
     };
-    const around = { client, world, signal, warn, changed, failed, tick: () => ++tick };
+    const around = { client, world, signal, warn, changed, failed, tick: this.#tick };
     this.#topics = options.topics.map((name) => this.#topicOf(name, around));
     this.#timed = this.#topics.filter(({ name }) => options.timedTopics.includes(name));
   }
@@ -108,9 +117,12 @@ export class Inputs {
     return this.#isHeldUp ? null : first;
   }
 
-  /** Asks for more where a queue is empty. */
+  /** Asks for more where a queue is empty; at once where stream time waits for a group's word. */
   readAhead(): void {
-    for (const topic of this.#topics) topic.read();
+    const [, rise] = this.#rises;
+    const isDue = rise !== undefined && this.#options.world.monotonic() - rise.at >= idleMs;
+    for (const topic of this.#topics)
+      topic.read(isDue && topic.groups.length > 1 && this.#timed.includes(topic) ? rise.tick : 0);
   }
 
   /** Resolves when something has come, or after `ms`. */
@@ -124,26 +136,30 @@ export class Inputs {
     let lowest = Infinity;
     let highest = -1;
     let isAnyIdle = false;
+    let seenTick = Infinity;
     for (const { groups } of this.#timed)
       for (const group of groups) {
         const times = group.timesAt(now);
         lowest = Math.min(lowest, times.lowest);
         highest = Math.max(highest, times.highest);
         isAnyIdle ||= times.isAnyIdle;
+        // A group seems idle also while its answer is slow, and the others of its topic go on.
+        if (groups.length > 1) seenTick = Math.min(seenTick, group.heads.endSeenTick);
       }
-    const settled = this.#settle(highest, now);
-    if (lowest === Infinity) return { time: highest, isIdle: true };
+    const settled = this.#settle({ at: now, tick: this.#tick(), time: highest }, seenTick);
+    if (lowest === Infinity && seenTick >= this.#rises.at(-1)!.tick)
+      return { time: highest, isIdle: true };
     // One write reaches its partitions one after another: the first would make the records of the idle ones late.
     return { time: isAnyIdle ? Math.min(lowest, settled) : lowest, isIdle: false };
   }
 
-  /** Notes the highest time, and gives what that was `idleMs` ago. */
-  #settle(time: number, now: number): number {
+  /** Notes the highest time, and gives what that was `idleMs` ago, and before `seenTick`. */
+  #settle(now: Rise, seenTick: number): number {
     const rises = this.#rises;
     const last = rises.at(-1)!;
-    if (last.at === now) last.time = Math.max(last.time, time);
-    else if (time > last.time) rises.push({ at: now, time });
-    while (rises.length > 1 && now - rises[1].at >= idleMs) rises.shift();
+    if (now.time > last.time) rises[rises.length - (last.at === now.at ? 1 : 0)] = now;
+    while (rises.length > 1 && now.at - rises[1].at >= idleMs && rises[1].tick <= seenTick)
+      rises.shift();
     return rises[0].time;
   }
 

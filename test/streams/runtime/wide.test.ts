@@ -5,7 +5,8 @@ import type { Client } from "../../../edge/client/client.ts";
 import { Graph } from "../../../src/dataflow/graph.ts";
 import { readCursor } from "../../../src/records/cursor.ts";
 import { Inputs } from "../../../src/streams/runtime/inputs.ts";
-import { nextTurn, systemWorld } from "../../../src/world.ts";
+import { nextTurn, pause, systemWorld, type World } from "../../../src/world.ts";
+import { VirtualWorld } from "../../world/virtual-world.ts";
 
 interface Shape {
   readonly partitions: number;
@@ -40,10 +41,35 @@ function pageOf({ partitions, each, value = "1", share }: Shape, asked: Asked) {
   return { records, partitions: bounds };
 }
 
+/** Of one topic. */
+async function inputsOf(of: {
+  partitions: number;
+  read: unknown;
+  world: World;
+  signal: AbortSignal;
+}) {
+  const { partitions, read, world, signal } = of;
+  const topic = { topicId: crypto.randomUUID(), partitions };
+  const inputs = new Inputs({
+    client: { admin: { describeTopic: () => topic }, read } as unknown as Client,
+    world,
+    signal,
+    warn: () => undefined,
+    graph: new Graph(),
+    topics: ["in"],
+    timedTopics: ["in"],
+    positions: {},
+    from: () => "earliest",
+    shard: 0,
+    shards: 1,
+  });
+  await inputs.open();
+  return inputs;
+}
+
 async function opened(shape: Shape) {
   const stop = new AbortController();
   const counts = { reads: 0, positions: 0, records: 0, hanging: 0 };
-  const topic = { topicId: crypto.randomUUID(), partitions: shape.partitions };
   async function read(_: string, asked: Asked & { signal: AbortSignal }) {
     const page = pageOf(shape, asked);
     if (shape.isDown && page.partitions.length > 1) throw new Error("down");
@@ -56,20 +82,7 @@ async function opened(shape: Shape) {
     counts.records += page.records.length;
     return page;
   }
-  const inputs = new Inputs({
-    client: { admin: { describeTopic: () => topic }, read } as unknown as Client,
-    world: systemWorld,
-    signal: stop.signal,
-    warn: () => undefined,
-    graph: new Graph(),
-    topics: ["in"],
-    timedTopics: ["in"],
-    positions: {},
-    from: () => "earliest",
-    shard: 0,
-    shards: 1,
-  });
-  await inputs.open();
+  const inputs = await inputsOf({ ...shape, read, world: systemWorld, signal: stop.signal });
   /** Takes so many records, and gives the first whose time, or the stream's, is not its number. */
   async function firstOutOfOrder(count: number): Promise<number | null> {
     for (let taken = 0; taken < count;) {
@@ -101,4 +114,50 @@ test("after a read of many partitions has failed, few are asked alone at once", 
   wide.inputs.readAhead();
   await nextTurn(systemWorld);
   expect(wide.counts.hanging).toBe(64);
+});
+
+test("a request that is answered late does not make its records late", async () => {
+  const [world, { signal }] = [new VirtualWorld(), new AbortController()];
+  const began = world.monotonic();
+  // Each has one record, written at that time. From the first on, the requests for its partition take until 5,000.
+  const written = new Map([
+    [0, 2_000],
+    [299, 2_100],
+  ]);
+  const has = (partition: number) =>
+    world.monotonic() - began >= (written.get(partition) ?? Infinity);
+  async function read(_: string, { from, waitMs }: Asked) {
+    const { positions } = readCursor(from.cursor)!;
+    const fresh = () => positions.filter(({ partition, offset }) => offset === 0 && has(partition));
+    if (waitMs > 0) while (fresh().length === 0) await pause(world, 100, signal);
+    if (positions[0].partition === 0 && has(0))
+      await pause(world, Math.max(1, began + 5_000 - world.monotonic()), signal);
+    const toJSON = () => ({ value: "1" });
+    return {
+      records: fresh().map((at) => ({
+        ...at,
+        timestamp: written.get(at.partition),
+        headers: [],
+        toJSON,
+      })),
+      partitions: positions.map(({ partition }) => {
+        const end = Number(has(partition));
+        return { partition, nextOffset: end, highWatermark: end };
+      }),
+    };
+  }
+  const inputs = await inputsOf({ partitions: 300, read, world, signal });
+  const taken = [];
+  for (let turn = 0, time = -1; turn < 70; turn++) {
+    for (let next; (next = inputs.peek()) !== null; next.take(world.monotonic()))
+      taken.push({ partition: next.partition, isLate: next.head!.time < time });
+    time = Math.max(time, inputs.mark(world.monotonic()).time);
+    inputs.readAhead();
+    await world.run(100);
+  }
+  expect(taken).toEqual([
+    { partition: 299, isLate: false },
+    { partition: 0, isLate: false },
+  ]);
+  expect(inputs.mark(world.monotonic())).toEqual({ time: 2_100, isIdle: true });
 });
