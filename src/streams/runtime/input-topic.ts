@@ -18,7 +18,7 @@ import { Fault, messageOf } from "../../errors.ts";
 import { PageSize } from "../../page-size.ts";
 import { CursorWriter } from "../../records/cursor.ts";
 import { Semaphore } from "../../semaphore.ts";
-import { pause, type World } from "../../world.ts";
+import { pause, within, type World } from "../../world.ts";
 import { resetAdvice } from "./changelog-format.ts";
 import {
   InputPartition,
@@ -71,8 +71,9 @@ const behindPerPageMin = 16;
 const restRecordsMax = 100;
 /** A record costs its group's size, in the node and here; a group costs a request that waits. */
 const groupPartitionsMax = 250;
-/** Requests for partitions out of reach: thousands at once would overload the node that has just failed to answer one. */
-const loneReadsMax = 64;
+/** Requests for partitions out of reach: thousands at once would overload the node that has just failed to answer one.
+ *  One counts only for so long, else those of a dead node would hold up the others for minutes. */
+const loneReads = { max: 64, countedMs: 1_000 };
 /** New partitions are noticed within so long. */
 const waitMs = 20_000;
 /** A partition that has not answered for so long beyond its wait is out of reach. Then the time doubles: its next record may
@@ -84,7 +85,7 @@ export class InputTopic {
   readonly name: string;
   readonly partitions: InputPartition[] = [];
   readonly groups: PartitionGroup[] = [];
-  readonly #loneReads = new Semaphore(loneReadsMax);
+  readonly #loneReads = new Semaphore(loneReads.max);
   readonly #choice: TopicChoice;
   readonly #around: Surroundings;
   readonly #size = new PageSize(pageBytes);
@@ -217,7 +218,10 @@ export class InputTopic {
     one.group.changed();
     for (let ms = patienceMs.first; !signal.aborted; ms = Math.min(2 * ms, patienceMs.max)) {
       try {
-        await this.#loneReads.run(() => this.#page([one], { waitMs: 0, signal }, ms));
+        await this.#loneReads.runUntil(
+          () => this.#page([one], { waitMs: 0, signal }, ms),
+          (page) => within(world, loneReads.countedMs, page),
+        );
         break;
       } catch (error) {
         this.#throwIfLasting(error);

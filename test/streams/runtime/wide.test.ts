@@ -5,7 +5,7 @@ import type { Client } from "../../../edge/client/client.ts";
 import { Graph } from "../../../src/dataflow/graph.ts";
 import { readCursor } from "../../../src/records/cursor.ts";
 import { Inputs } from "../../../src/streams/runtime/inputs.ts";
-import { nextTurn, pause, systemWorld, type World } from "../../../src/world.ts";
+import { pause, systemWorld, type World } from "../../../src/world.ts";
 import { VirtualWorld } from "../../world/virtual-world.ts";
 
 interface Shape {
@@ -15,8 +15,6 @@ interface Shape {
   readonly value?: string;
   /** Records that a partition gives before the next has its turn. */
   readonly share: number;
-  /** Reads of several partitions fail, those of one hang. */
-  readonly isDown?: boolean;
 }
 
 type Asked = { from: { cursor: string }; maxRecords: number; maxBytes: number; waitMs: number };
@@ -69,14 +67,11 @@ async function inputsOf(of: {
 
 async function opened(shape: Shape) {
   const stop = new AbortController();
-  const counts = { reads: 0, positions: 0, records: 0, hanging: 0 };
+  const counts = { reads: 0, positions: 0, records: 0 };
   async function read(_: string, asked: Asked & { signal: AbortSignal }) {
     const page = pageOf(shape, asked);
-    if (shape.isDown && page.partitions.length > 1) throw new Error("down");
-    if (shape.isDown || (asked.waitMs > 0 && page.records.length === 0)) {
-      counts.hanging += 1;
+    if (asked.waitMs > 0 && page.records.length === 0)
       await new Promise((_, reject) => asked.signal.addEventListener("abort", reject));
-    }
     counts.reads += 1;
     counts.positions += page.partitions.length;
     counts.records += page.records.length;
@@ -93,7 +88,7 @@ async function opened(shape: Shape) {
     }
     return null;
   }
-  return { inputs, counts, firstOutOfOrder, [Symbol.dispose]: () => stop.abort() };
+  return { counts, firstOutOfOrder, [Symbol.dispose]: () => stop.abort() };
 }
 
 test("a short backlog in a thousand partitions comes in order of time, in few reads", async () => {
@@ -109,11 +104,18 @@ test("a long backlog in many partitions is not read ahead into all the memory th
   expect(wide.counts.positions).toBeLessThan(500 * 20);
 });
 
-test("after a read of many partitions has failed, few are asked alone at once", async () => {
-  using wide = await opened({ partitions: 500, each: 0, share: 1, isDown: true });
-  wide.inputs.readAhead();
-  await nextTurn(systemWorld);
-  expect(wide.counts.hanging).toBe(64);
+test("after a read of many partitions has failed, few are asked alone at once, and the silent ones make room", async () => {
+  const [world, { signal }] = [new VirtualWorld(), new AbortController()];
+  let hanging = 0;
+  function read(_: string, { from }: Asked) {
+    if (readCursor(from.cursor)!.positions.length > 1) throw new Error("down");
+    return new Promise(() => (hanging += 1));
+  }
+  (await inputsOf({ partitions: 500, read, world, signal })).readAhead();
+  await world.run(900);
+  expect(hanging).toBe(64);
+  await world.run(200);
+  expect(hanging).toBe(128);
 });
 
 test("a request that is answered late does not make its records late", async () => {
