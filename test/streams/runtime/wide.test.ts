@@ -134,13 +134,12 @@ test("a request that is answered late does not make its records late", async () 
     if (waitMs > 0) while (fresh().length === 0) await pause(world, 100, signal);
     if (positions[0].partition === 0 && has(0))
       await pause(world, Math.max(1, began + 5_000 - world.monotonic()), signal);
-    const toJSON = () => ({ value: "1" });
     return {
       records: fresh().map((at) => ({
         ...at,
         timestamp: written.get(at.partition),
         headers: [],
-        toJSON,
+        toJSON: () => ({ value: "1" }),
       })),
       partitions: positions.map(({ partition }) => {
         const end = Number(has(partition));
