@@ -97,3 +97,26 @@ test("a node takes metadata in which a topic has fewer partitions, as after a re
   sink.end();
   expect(controller.state.partitions).toBe(1);
 });
+
+test("a wide fetch does not ask the leaders of idle partitions one after another", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const replicas = Array.from({ length: 40 }, () => [1, 2, 3]);
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas })));
+  await cluster.world.run(2_000);
+  for (const to of [2, 3]) cluster.network.delay(1, to, { minMs: 20, maxMs: 20 });
+  const positions = replicas.map((_, partition) => ({
+    topic: "t",
+    partition,
+    offset: 0,
+    maxBytes: 1_000,
+  }));
+  // Node 2 has not heard of its commit yet.
+  must(await cluster.until(cluster.append(1, "t", ["v"])));
+  for (const consistency of ["leader", "linearizable"] as const) {
+    const request = { positions, consistency, maxBytes: 1_000, minBytes: 1, maxWaitMs: 0 };
+    const fetched = await cluster.until(cluster.broker(2).records.fetch(request), 300);
+    if ("ok" in fetched) throw new Error(fetched.detail);
+    expect(fetched.partitions.flatMap((one) => must(one).batches)).toHaveLength(1);
+    fetched.release();
+  }
+});
