@@ -403,7 +403,7 @@ export const nodeMutants: readonly Mutant[] = [
   {
     id: "a survivor that answers late counts as lost",
     file: "src/cluster/recovery.ts",
-    find: "return slowSurvivor(other);",
+    find: "return muteSurvivor(other, copies);",
     replace: "continue;",
     test: "test/simulation/controller.test.ts",
   },
