@@ -452,7 +452,7 @@ export const nodeMutants: readonly Mutant[] = [
   {
     id: "returned: a survivor is unknown though uncommitted metadata names it",
     file: "src/cluster/recovery.ts",
-    find: "lastNodeIdOf(latest)",
+    find: "lastNodeIdOf(read)",
     replace: "lastNodeIdOf(controller.state)",
     test: "test/simulation/late-survivor.test.ts",
   },
@@ -522,7 +522,7 @@ export const nodeMutants: readonly Mutant[] = [
   {
     id: "decision: a topic of the uncommitted metadata is left out",
     file: "src/cluster/recovery.ts",
-    find: "logIdsOf(latest ?? controller.state)",
+    find: "logIdsOf(read instanceof ClusterState ? read : controller.state)",
     replace: "logIdsOf(controller.state)",
     test: "test/simulation/recovery-without-copy.test.ts",
   },
