@@ -116,7 +116,9 @@ test("a wide fetch does not ask the leaders of idle partitions one after another
     const request = { positions, consistency, maxBytes: 1_000, minBytes: 1, maxWaitMs: 0 };
     const fetched = await cluster.until(cluster.broker(2).records.fetch(request), 300);
     if ("ok" in fetched) throw new Error(fetched.detail);
-    expect(fetched.partitions.flatMap((one) => must(one).batches)).toHaveLength(1);
+    expect(fetched.partitions.map((one) => one.ok && one.batches.length)).toEqual(
+      replicas.map((_, at) => (at === 0 ? 1 : 0)),
+    );
     fetched.release();
   }
 });

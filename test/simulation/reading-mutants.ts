@@ -71,7 +71,7 @@ export const readingMutants: readonly Mutant[] = [
   {
     ...moving,
     id: "at home: a read forgets the end that its replica told",
-    file: "src/broker/fetch.ts",
+    file: "src/broker/fetch-position.ts",
     find: "read.bounds ?? this.log!",
     replace: "this.log!",
   },
@@ -117,7 +117,7 @@ export const readingMutants: readonly Mutant[] = [
   },
   {
     id: "at home: a read leaves its session behind",
-    file: "src/broker/fetch.ts",
+    file: "src/broker/fetch-position.ts",
     test: "test/regions/forgotten-commit.test.ts",
     find: "request.seen?.get(asked.partition) ?? -1",
     replace: "-1",
