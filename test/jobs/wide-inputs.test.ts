@@ -34,6 +34,15 @@ test("a sink reads the widest topic by several cursors", async () => {
   await expectShortCursors((client) => new SinkReader(client, [span], 500));
 });
 
+test("a sink of a thousand topics does not read a megabyte of each ahead", () => {
+  let bytes = 0;
+  const read = (_: string, { maxBytes = 2 ** 20 }) => new Promise(() => (bytes += maxBytes));
+  const place = { topicId, partitionCount: 1, partition: 0, offset: 0, end: 0 };
+  const spans = Array.from({ length: 1_000 }, (_, at) => [{ ...place, topic: `t${at}` }]);
+  new SinkReader({ read } as unknown as Client, spans, 500).close();
+  expect(bytes).toBeWithin(60e6, 70e6);
+});
+
 async function readAsApp(client: Client, world = new VirtualWorld(1)): Promise<void> {
   const position = { topicId, offsets, times: [] };
   const { signal } = new AbortController();

@@ -27,9 +27,12 @@ export function nextBefore({ letters, next }: Arrival, origin: Origin): SinkPart
 /** Of one topic. `until`: where reading stops; left out: nowhere. */
 export type Span = readonly (SinkPartition & { readonly until?: number })[];
 
+/** Pages that wait for the sink share `all`; one record comes, however large. */
+const pageBytes = { min: 16 * 1024, max: 1024 * 1024, all: 64 * 1024 * 1024 };
+
 export class SinkReader {
   readonly #client: Client;
-  readonly #maxRecords: number;
+  readonly #size: { readonly maxRecords: number; readonly maxBytes: number };
   readonly #closed = new AbortController();
   /** Each hands out its page and asks for the next, or throws. */
   readonly #arrived: (() => Arrival)[] = [];
@@ -37,9 +40,10 @@ export class SinkReader {
 
   constructor(client: Client, spans: Iterable<Span>, maxRecords: number) {
     this.#client = client;
-    this.#maxRecords = maxRecords;
-    for (const span of spans)
-      for (const some of portions(span, positionsPerRequestMax)) void this.#poll(some);
+    const polls = [...spans].flatMap((span) => portions(span, positionsPerRequestMax));
+    const share = Math.floor(pageBytes.all / polls.length);
+    this.#size = { maxRecords, maxBytes: Math.max(pageBytes.min, Math.min(share, pageBytes.max)) };
+    for (const some of polls) void this.#poll(some);
   }
 
   /** null: nothing came before wake(). Rejects as the read did. */
@@ -63,7 +67,7 @@ export class SinkReader {
     try {
       const page = await this.#client.read(topic, {
         from: { cursor: new CursorWriter(topicId, "some").write(open) },
-        maxRecords: this.#maxRecords,
+        ...this.#size,
         waitMs: 25_000,
         signal: this.#closed.signal,
       });
