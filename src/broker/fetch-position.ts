@@ -144,7 +144,10 @@ export class Position {
   async skipIfAtEnd(): Promise<void> {
     const bounds = this.#offline() ?? (await this.log!.currentBounds(this.#freshness));
     if ("ok" in bounds) this.refusal = bounds;
-    else this.asked = readEnd(bounds, this.#request.isolation) === this.#next;
+    else {
+      this.#told = latest(bounds, this.#told);
+      this.asked = readEnd(bounds, this.#request.isolation) === this.#next;
+    }
   }
 
   /** Reads on; the bytes that were added, at once when the log is open and its cache has them. `first`: one whole

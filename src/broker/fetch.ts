@@ -190,7 +190,9 @@ class PendingFetch {
     const asksOthers = consistency !== "local" && where !== "here";
     const read = (): Promise<void> => {
       if (asksOthers && regions.map.areSeveral) return this.#fillAtHome(regions);
-      return asksOthers && this.isWide ? this.#fillWide() : this.fill();
+      if (!asksOthers || !this.isWide) return this.fill();
+      const idle = this.#positions.filter((one) => one.needsTrip && !one.hasMore);
+      return this.fill(portions(idle, tripsAtOnce));
     };
     return this.#open()?.then(read) ?? read();
   }
@@ -218,8 +220,9 @@ class PendingFetch {
   }
 
   /** Reads on from each position in order until there is enough or nothing more. A read may end early (a file ends,
-   *  the cache ends): each position goes on until one brings nothing. What the cache has is read without an await. */
-  async fill(): Promise<void> {
+   *  the cache ends): each position goes on until one brings nothing. What the cache has is read without an await.
+   *  `idle`: those that seem to be at their end; a portion takes its trips side by side when its first one's turn comes. */
+  async fill(idle: readonly (readonly Position[])[] = []): Promise<void> {
     const { minBytes, maxBytes } = this.#request;
     const steps = this.isWide ? this.#steps : null;
     // One in line takes the whole turn and gives the rest back, so that the next is woken when its batches are counted.
@@ -229,10 +232,12 @@ class PendingFetch {
     if (turn !== null) steps?.refund(stepsPerTurn);
     const limit = this.#limit;
     if (this.#request.limit === undefined) limit.restart();
-    let begun = 0;
+    let [begun, skipped] = [0, 0];
     for (const position of this.#positions) {
       if (this.bytes >= maxBytes || limit.isReached) return await this.#learnUnreadBounds();
-      if (!position.asked && ++begun % stepsPerTurn === 0) await nextTurn(this.#world);
+      const isNew = !position.asked || idle.length > 0;
+      if (isNew && ++begun % stepsPerTurn === 0) await nextTurn(this.#world);
+      if (position === idle[skipped]?.[0]) await this.#skipAtEnd(idle[skipped++]);
       let more = !position.asked || position.behind;
       for (let first = this.bytes === 0; more; first = false) {
         const { held } = position;
@@ -251,25 +256,27 @@ class PendingFetch {
         const isNearlyFull = read >= Math.max(largeReadBytes, left) && this.bytes >= minBytes;
         more = this.bytes < maxBytes && !isNearlyFull && position.behind;
       }
-      if (position.refusal?.code === "not_leader_or_follower" && !position.skipsOffline)
-        for (const other of this.#positions) other.skipsOffline = true;
+      this.#noteOffline(position);
     }
+  }
+
+  async #skipAtEnd(some: readonly Position[]): Promise<void> {
+    this.#limit.beginSlowRead();
+    await Promise.all(some.map((position) => position.skipIfAtEnd()));
+    this.#limit.endSlowRead();
+    for (const position of some) this.#noteOffline(position);
+  }
+
+  /** A fetch waits in vain for a leader once. */
+  #noteOffline({ refusal, skipsOffline }: Position): void {
+    if (refusal?.code === "not_leader_or_follower" && !skipsOffline)
+      for (const other of this.#positions) other.skipsOffline = true;
   }
 
   /** The answer names every position's end, and readers stop there: also that of one for whose records there was no room. */
   async #learnUnreadBounds(): Promise<void> {
     const unknown = this.#positions.filter(({ needsTrip }) => needsTrip);
     await Promise.all(unknown.map((position) => position.learnBounds()));
-  }
-
-  /** As fill(), but those that seem to be at their end do not take their trips one after another. */
-  async #fillWide(): Promise<void> {
-    const idle = this.#positions.filter((one) => one.needsTrip && !one.hasMore);
-    for (const some of portions(idle, tripsAtOnce)) {
-      await Promise.all(some.map((position) => position.skipIfAtEnd()));
-      if (some.some(({ refusal }) => refusal !== null)) break;
-    }
-    await this.fill();
   }
 
   /** As fill(), in one trip however many positions there are, and history in none. */

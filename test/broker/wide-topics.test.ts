@@ -1,6 +1,7 @@
 // A new disk costs several commands for each partition, so one command must not cost a look at all of them.
 
 import { expect, spyOn, test } from "bun:test";
+import type { FetchRequest } from "../../src/broker/broker.ts";
 import { encodeState } from "../../src/cluster/cluster-snapshot.ts";
 import { CopiesUnderWay, movesMax } from "../../src/cluster/copies-under-way.ts";
 import { replacements } from "../../src/cluster/member-service.ts";
@@ -98,27 +99,46 @@ test("a node takes metadata in which a topic has fewer partitions, as after a re
   expect(controller.state.partitions).toBe(1);
 });
 
-test("a wide fetch does not ask the leaders of idle partitions one after another", async () => {
+/** Forty partitions, a record in the first, and a fetch of them all at node 2 that must end within `msMax`. */
+async function wideTopic(replicasOf: (partition: number) => number[]) {
   const cluster = await BrokerCluster.of(3);
-  const replicas = Array.from({ length: 40 }, () => [1, 2, 3]);
+  const replicas = Array.from({ length: 40 }, (_, partition) => replicasOf(partition));
   must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas })));
   await cluster.world.run(2_000);
   for (const to of [2, 3]) cluster.network.delay(1, to, { minMs: 20, maxMs: 20 });
+  must(await cluster.until(cluster.append(1, "t", ["v"])));
   const positions = replicas.map((_, partition) => ({
     topic: "t",
     partition,
     offset: 0,
     maxBytes: 1_000,
   }));
-  // Node 2 has not heard of its commit yet.
-  must(await cluster.until(cluster.append(1, "t", ["v"])));
-  for (const consistency of ["leader", "linearizable"] as const) {
-    const request = { positions, consistency, maxBytes: 1_000, minBytes: 1, maxWaitMs: 0 };
-    const fetched = await cluster.until(cluster.broker(2).records.fetch(request), 300);
+  async function fetch(msMax: number, more: Partial<FetchRequest>) {
+    const request = { positions, maxBytes: 1_000, minBytes: 1, maxWaitMs: 0, ...more };
+    const fetched = await cluster.until(cluster.broker(2).records.fetch(request), msMax);
     if ("ok" in fetched) throw new Error(fetched.detail);
-    expect(fetched.partitions.map((one) => one.ok && one.batches.length)).toEqual(
-      replicas.map((_, at) => (at === 0 ? 1 : 0)),
-    );
     fetched.release();
+    return fetched.partitions;
   }
+  return { cluster, positions, fetch };
+}
+
+test("a wide fetch asks the leaders of idle partitions side by side, and tells their bounds", async () => {
+  // Node 2 has not heard of the record's commit yet.
+  const { cluster, positions, fetch } = await wideTopic(() => [1, 2, 3]);
+  for (const consistency of ["leader", "linearizable"] as const)
+    expect((await fetch(300, { consistency })).flatMap((one) => must(one).batches)).toHaveLength(1);
+  cluster.node(2).diskMs.append = 3_000;
+  must(await cluster.until(cluster.broker(1).records.deleteRecords("t", 0, 1)));
+  positions[0].offset = 1;
+  expect(must((await fetch(300, {}))[0]).logStartOffset).toBe(1);
+});
+
+test("a wide fetch that is full takes one more trip, and waits once for what is offline", async () => {
+  const { cluster, fetch } = await wideTopic((partition) => [partition % 2 === 0 ? 1 : 3]);
+  await fetch(1_000, {});
+  await fetch(60, { maxBytes: 10 });
+  cluster.node(3).crash();
+  for (const maxBytes of [10, 1_000])
+    expect((await fetch(11_000, { maxBytes })).filter(({ ok }) => ok)).toHaveLength(20);
 });
