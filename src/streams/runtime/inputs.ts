@@ -62,7 +62,7 @@ export class Inputs {
   #failure: { readonly error: unknown } | null = null;
   #isHeldUp = false;
   /** From the last that is settled. */
-  readonly #rises: Rise[] = [{ at: -Infinity, tick: -1, time: -1 }];
+  readonly #rises: Rise[] = [{ at: -Infinity, tick: 0, time: -1 }];
 
   constructor(options: InputsOptions) {
     const { client, world, signal, warn } = options;
@@ -119,8 +119,9 @@ export class Inputs {
 
   /** Asks for more where a queue is empty; at once where stream time waits for a group's word. */
   readAhead(): void {
-    const [, rise] = this.#rises;
-    const isDue = rise !== undefined && this.#options.world.monotonic() - rise.at >= idleMs;
+    // Also for one that is settled: a queue that has run out since may have seen its end before.
+    const rise = this.#rises[1] ?? this.#rises[0];
+    const isDue = this.#options.world.monotonic() - rise.at >= idleMs;
     for (const topic of this.#topics)
       topic.read(isDue && topic.groups.length > 1 && this.#timed.includes(topic) ? rise.tick : 0);
   }

@@ -162,3 +162,27 @@ test("a request that is answered late does not make its records late", async () 
   ]);
   expect(inputs.mark(world.monotonic())).toEqual({ time: 2_100, isIdle: true });
 });
+
+test("a wide input is idle soon after its backlog, also when the latest record has waited long", async () => {
+  const [world, { signal }] = [new VirtualWorld(), new AbortController()];
+  let reads = 0;
+  async function read(_: string, asked: Asked) {
+    reads += 1;
+    const page = pageOf({ partitions: 300, each: 1, share: 1 }, asked);
+    await pause(world, page.records.length === 0 ? Math.max(1, asked.waitMs) : 1, signal);
+    return page;
+  }
+  const inputs = await inputsOf({ partitions: 300, read, world, signal });
+  // A hundred records a second, then 3 s without any.
+  for (let turn = 0; turn < 600; turn++) {
+    const next = inputs.peek();
+    inputs.mark(world.monotonic());
+    next?.take(world.monotonic());
+    if (turn % 10 === 0) inputs.readAhead();
+    await world.run(10);
+  }
+  expect(inputs.mark(world.monotonic())).toEqual({ time: 299, isIdle: true });
+  const before = reads;
+  inputs.readAhead();
+  expect(reads).toBe(before);
+});
