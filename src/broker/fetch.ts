@@ -235,8 +235,7 @@ class PendingFetch {
     let [begun, skipped] = [0, 0];
     for (const position of this.#positions) {
       if (this.bytes >= maxBytes || limit.isReached) return await this.#learnUnreadBounds();
-      const isNew = !position.asked || idle.length > 0;
-      if (isNew && ++begun % stepsPerTurn === 0) await nextTurn(this.#world);
+      if (!position.asked && ++begun % stepsPerTurn === 0) await nextTurn(this.#world);
       if (position === idle[skipped]?.[0]) await this.#skipAtEnd(idle[skipped++]);
       let more = !position.asked || position.behind;
       for (let first = this.bytes === 0; more; first = false) {
