@@ -15,7 +15,7 @@ test("the least recently used go, by number or size, but never the newest", () =
     cache.keep(key, key, size);
     return ["e", "d", "c", "b", "a"].map((one) => cache.get(one) ?? "").join("");
   };
-  const steps = [..."aabcdee"].map((key, at) => keptAfter(key, [9, 1, 1, 1, 1, 9, 11][at]));
+  const steps = "aabcdee".split("").map((key, at) => keptAfter(key, [9, 1, 1, 1, 1, 9, 11][at]));
   expect(steps).toEqual(["a", "a", "ba", "cba", "dba", "ea", "e"]);
 });
 

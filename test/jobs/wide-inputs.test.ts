@@ -108,7 +108,7 @@ test("a sink commits the offsets of the widest topic in parts", async () => {
         topics: longest,
         "consumer.override.auto.offset.reset": "latest",
       },
-      context: { name: "a", task: { index: 0, count: 1 } },
+      context: { name: "a", task: { index: 0, count: 1 }, world, warn() {} },
       module: { open: () => Promise.reject("committed") },
     };
     const session = new SinkSession(task as never, instance as never, null as never);
