@@ -38,3 +38,18 @@ test("nothing follows a commit that may have been written", async () => {
   const doubt = { code: "invalid_request", status: 400, sideEffects: "unknown" } as const;
   expect(await commitsAt(new RivuletError("Unknown", doubt))).toEqual(["a @a", "failed"]);
 });
+
+test("headers fill a commit too, so a source waits while the one before stalls", async () => {
+  const stalled = Promise.withResolvers<void>();
+  const sizes: number[] = [];
+  const queue = new CommitQueue(
+    (records) => stalled.promise.then(() => sizes.push(records.length)),
+    () => undefined,
+  );
+  const headers = [["body", "x".repeat(1024 * 1024)]] as const;
+  const batch = { records: [{ topic: "t", value: null, headers }], position: null };
+  setImmediate(stalled.resolve);
+  for (let count = 0; count < 7; count += 1) await queue.add({ ...batch, committed: undefined });
+  await queue.drain();
+  expect(Math.max(...sizes)).toBe(3);
+});

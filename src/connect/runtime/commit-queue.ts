@@ -11,7 +11,7 @@ export interface EncodedBatch {
   readonly committed: (() => void) | undefined;
 }
 
-/** Batches share a commit up to these. Headers and partitions are not counted: a commit that the node finds too large is halved. */
+/** Batches share a commit up to these. Partitions are not counted: a commit that the node finds too large is halved. */
 const shared = { records: 9_000, chars: 3 * 1024 * 1024, topics: 20 } as const;
 
 class Commit {
@@ -28,9 +28,11 @@ class Commit {
   add(batch: EncodedBatch): void {
     this.batches.push(batch);
     this.#records += batch.records.length;
-    for (const { topic, key, value } of batch.records) {
+    for (const { topic, key, value, headers = [] } of batch.records) {
       this.#topics.add(topic);
       this.#chars += lengthOf(key) + lengthOf(value);
+      for (const [name, wire] of headers as [string, unknown][])
+        this.#chars += lengthOf(name) + lengthOf(wire);
     }
   }
 }
