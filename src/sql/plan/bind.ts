@@ -1,6 +1,6 @@
 // Puts into a statement what it only names: the values of its parameters, and the types that CREATE TYPE made.
 //
-// Promise: a parameter becomes a literal in the tree and is never read as text, so no value can change a statement.
+// Promise: a parameter becomes a literal in the tree and is never read as text, so it can do no more than a literal there.
 
 import type { Catalogue } from "../catalogue.ts";
 import { fail } from "../errors.ts";
