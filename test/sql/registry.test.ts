@@ -16,7 +16,10 @@ test("after ALTER, a stream whose columns came from the registry writes by the l
   const schema = () => sandbox.catalogue.sources.get("S")!.topic!.valueFormat.schema;
   expect(schema()?.source.text).toContain('"b"');
   await sandbox.run("ALTER STREAM s ADD COLUMN `d` INT");
-  for (const rest of ["(b) VALUES (3)", "SELECT * FROM s WHERE b < 0"])
+  for (const rest of [
+    "(b) VALUES (3)",
+    "SELECT total, 1 AS b, 1 AS `d` FROM orders PARTITION BY null",
+  ])
     expect(await sandbox.run(`INSERT INTO s ${rest}`).catch(String)).toContain("no field for `d`");
   await sandbox.run(`${theirs}, 1 AS \`b\`, 1 AS c, 1 AS \`d\` FROM orders;
       INSERT INTO s (b) VALUES (3); ALTER STREAM s ADD COLUMN \`c\` INT`);
