@@ -404,7 +404,8 @@ function poolerTests(server: PostgresServer): void {
     const query = Reflect.get(Client.prototype, "query") as (sql: unknown) => Promise<QueryResult>;
     async function watched(this: Client, sql: unknown) {
       const result = await query.call(this, sql);
-      if (this.getTransactionStatus() !== "I") return result;
+      // A connection for replication is never shared, and has settings of its own.
+      if (Reflect.get(this, "replication") || this.getTransactionStatus() !== "I") return result;
       const { rows } = await query.call(
         this,
         "SELECT name FROM pg_settings WHERE source = 'session'",
@@ -419,7 +420,7 @@ function poolerTests(server: PostgresServer): void {
     expect((await readSource(sqlSource, poll, { count: 1 })).records[0].value).toEqual({ id: 1 });
     expect(await server.query("TABLE t", "pooled")).toEqual([]);
     const capture = { ...postgresConfig(server, "pooled"), "table.include.list": "none" };
-    // A connection for replication is never shared, and has settings of its own.
+    await new Reading(postgres, capture).run({ preview: true });
     await new Reading(postgres, { ...capture, "snapshot.mode": "initial_only" }).run();
     expect([...left]).toEqual(["DateStyle", "standard_conforming_strings", "TimeZone"]);
   });

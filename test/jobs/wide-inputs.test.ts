@@ -15,7 +15,7 @@ const partitions = limits.partitionsPerTopicMax;
 const offsets = Array.from({ length: partitions }, () => 2 ** 52);
 
 /** The client never answers a read. */
-async function expectShortCursors(read: (client: Client) => unknown): Promise<void> {
+async function expectShortCursors(count: number, read: (client: Client) => unknown): Promise<void> {
   const lengths: number[] = [];
   await read({
     admin: { describeTopic: async () => ({ topicId, partitions }) },
@@ -25,13 +25,13 @@ async function expectShortCursors(read: (client: Client) => unknown): Promise<vo
     },
   } as unknown as Client);
   expect(Math.max(...lengths)).toBeLessThan(limits.urlBytesMax - 1_024);
-  expect(lengths.length).toBeGreaterThanOrEqual(10);
+  expect(lengths.length).toBe(count);
 }
 
 test("a sink reads the widest topic by several cursors", async () => {
   const place = { topic: "t", topicId, partitionCount: partitions, end: 0 };
   const span = offsets.map((offset, partition) => ({ ...place, partition, offset }));
-  await expectShortCursors((client) => new SinkReader(client, [span], 500));
+  await expectShortCursors(10, (client) => new SinkReader(client, [span], 500));
 });
 
 test("a sink of a thousand topics does not read a megabyte of each ahead", () => {
@@ -62,13 +62,13 @@ async function readAsApp(client: Client, world = new VirtualWorld(1)): Promise<v
 }
 
 test("an app reads the widest topic by several cursors", async () => {
-  await expectShortCursors(readAsApp);
+  await expectShortCursors(40, readAsApp);
 });
 
 test("an app does not take the widest topic for out of reach as soon as a narrow one", async () => {
   const world = new VirtualWorld(1);
   using timers = spyOn(world, "setTimer");
-  await expectShortCursors((client) => readAsApp(client, world));
+  await expectShortCursors(40, (client) => readAsApp(client, world));
   expect(Math.min(...timers.mock.calls.map(([ms]) => ms))).toBe(50_000);
 });
 

@@ -463,8 +463,11 @@ describe("a statement is refused", () => {
       "same sources, joins, keys",
       "CREATE VIEW v AS SELECT SUM(paid) AS s FROM payments; CREATE OR REPLACE VIEW v AS SELECT SUM(id) AS s FROM payments",
     ],
-    ["own results", "CREATE STREAM s WITH (kafka_topic='payments') AS SELECT * FROM payments"],
-    ["own results", "INSERT INTO payments SELECT * FROM payments"],
+    [
+      "would read its own results",
+      "CREATE STREAM s WITH (kafka_topic='payments') AS SELECT * FROM payments",
+    ],
+    ["would read its own results", "INSERT INTO payments SELECT * FROM payments"],
     [
       "only its query writes to it",
       "CREATE TABLE t AS SELECT * FROM customers; INSERT INTO t VALUES (1, 'de')",
