@@ -9,6 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "../../edge/client/client.ts";
 import { app, type App, type TaskReport } from "../../src/streams/index.ts";
+import { loopback } from "../nemesis/network.ts";
 import { startCluster } from "../nemesis/processes.ts";
 import { LiveView } from "../streams/runtime/live-view.ts";
 import { until } from "../streams/runtime/rig.ts";
@@ -20,12 +21,7 @@ const [rows, samples, seconds] = report.smoke
   ? [2_000, 10, 0.5]
   : [Number(report.flag("rows") ?? 1_000_000), 500, 5];
 const folder = mkdtempSync(join(tmpdir(), "rivulet-apps-"));
-const network = {
-  canCut: false,
-  ip: () => "127.0.0.1",
-  on: (_: number, command: readonly string[]) => [...command],
-};
-const cluster = await startCluster({ network, count: 1 });
+const cluster = await startCluster({ network: loopback, count: 1 });
 const [{ url, pid }] = cluster.nodes;
 const client = connect(url);
 

@@ -8,6 +8,7 @@ import { connect } from "../../edge/client/client.ts";
 import { Graph } from "../../src/dataflow/graph.ts";
 import { runTransient } from "../../src/streams/runtime/transient.ts";
 import { systemWorld } from "../../src/world.ts";
+import { loopback } from "../nemesis/network.ts";
 import { startCluster } from "../nemesis/processes.ts";
 import { jsonSink, jsonSource } from "../streams/runtime/bank.ts";
 import { usageOf } from "./process-usage.ts";
@@ -15,10 +16,7 @@ import { openReport, type BenchRow } from "./report.ts";
 
 const report = openReport("wide-inputs");
 const shapes = report.flag("shapes") ?? (report.smoke ? "4x10" : "4x50000,500x4000,6500x20");
-const cluster = await startCluster({
-  network: { canCut: false, ip: () => "127.0.0.1", on: (_, command) => [...command] },
-  count: 1,
-});
+const cluster = await startCluster({ network: loopback, count: 1 });
 const [{ url, pid }] = cluster.nodes;
 const client = connect(url);
 

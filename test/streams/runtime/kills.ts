@@ -11,6 +11,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { connect } from "../../../edge/client/client.ts";
+import { loopback } from "../../nemesis/network.ts";
 import { startCluster } from "../../nemesis/processes.ts";
 import { Stream } from "../../world/random.ts";
 import { balancesAfter, transferOf, type Account, type Transfer } from "./bank.ts";
@@ -33,12 +34,7 @@ const folder = mkdtempSync(join(tmpdir(), "rivulet-kills-"));
 process.env["LEDGER_SHARDS"] = given.shards;
 process.env["LEDGER_OUTPUTS"] = given["views-only"] ? "no" : "yes";
 
-const network = {
-  canCut: false,
-  ip: () => "127.0.0.1",
-  on: (_: number, command: readonly string[]) => [...command],
-};
-const cluster = await startCluster({ network, count: 3, args: ["--allow-deploy"] });
+const cluster = await startCluster({ network: loopback, count: 3, args: ["--allow-deploy"] });
 const urls = cluster.nodes.map(({ url }) => url);
 const env = { ...process.env, RIVULET_URL: urls.join() };
 const client = connect(urls, { attemptMsMax: 3_000 });
