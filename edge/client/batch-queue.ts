@@ -167,9 +167,8 @@ export class BatchQueue {
 
   #count(settled: number): void {
     this.#settled += settled;
-    const due = this.#flushes.filter(({ upTo }) => upTo <= this.#settled);
+    for (const { upTo, resolve } of this.#flushes) if (upTo <= this.#settled) resolve();
     this.#flushes = this.#flushes.filter(({ upTo }) => upTo > this.#settled);
-    for (const { resolve } of due) resolve();
   }
 
   /** All of the batch failed, or a part of it can be told apart. */
@@ -196,8 +195,7 @@ export class BatchQueue {
 
   /** In smaller batches from now on: a topic's max.message.bytes may be less than ours. */
   #smaller(batch: readonly Waiting[]): void {
-    const bytes = batch.reduce((sum, waiting) => sum + waiting.bytes.length + 1, 0);
-    this.#maxBytes = Math.ceil(bytes / 2);
+    this.#maxBytes = Math.ceil(roomOf(batch) / 2);
     this.#again(batch);
   }
 
@@ -234,9 +232,12 @@ const opening = new TextEncoder().encode('{"records":[');
 const closing = new TextEncoder().encode("]}");
 const comma = 0x2c;
 
+/** With a comma for each. */
+const roomOf = (batch: readonly Waiting[]): number =>
+  batch.reduce((sum, { bytes }) => sum + bytes.length + 1, 0);
+
 function bodyOf(batch: readonly Waiting[]): Uint8Array {
-  const room = batch.reduce((sum, { bytes }) => sum + bytes.length + 1, -1);
-  const body = new Uint8Array(opening.length + room + closing.length);
+  const body = new Uint8Array(opening.length + roomOf(batch) - 1 + closing.length);
   body.set(opening);
   let at = opening.length;
   for (const { bytes } of batch) {
