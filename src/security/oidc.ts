@@ -38,7 +38,10 @@ export class Oidc {
     if (provider.audience === undefined) return wrongToken;
     const verified = await this.#verify(provider, text, provider.audience);
     if (!verified.ok) return verified;
-    const { isWithdrawn } = verified;
+    const { isWithdrawn, claims } = verified;
+    // RFC 7800: only for who proves a key, which is not checked here. RFC 8417: news about a user, as of a logout.
+    if (claims["cnf"] !== undefined || claims["events"] !== undefined)
+      return badToken("one with cnf or events is no bearer token");
     const user = this.#userOf(provider, verified);
     return "ok" in user ? user : { ...user, isRevoked: () => user.isRevoked() || isWithdrawn() };
   }

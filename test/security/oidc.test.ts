@@ -63,6 +63,14 @@ test("a bearer token is its user's at the provider, until the provider is remove
   expect(await whoIs(token)).toBe(401);
 });
 
+test.each([
+  { cnf: { jkt: "0ZcOCORZNYy-DWpqq30jZyJGHTN0d2HglBV3uiguA4I" } },
+  { events: { "http://schemas.openid.net/event/backchannel-logout": {} } },
+])("a provider's token that is not for whoever bears it is refused: %j", async (claims) => {
+  await trust({ audience: "rivulet" });
+  expect(await whoIs(await provider.sign(claims))).toBe(401);
+});
+
 test("a token that was seen before ends when the provider withdraws its key", async () => {
   await trust({ audience: "rivulet" });
   const token = await provider.accessToken();
