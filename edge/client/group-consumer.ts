@@ -126,7 +126,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     this.#life = transport.linked(signal);
   }
 
-  /** The next record; the one before is done. Rejects with RivuletError. */
+  /** The next record; the one before is done. Rejects with RivuletError; the iteration is over then. */
   next(): Promise<Result> {
     return this.#inTurn(async () => {
       this.#finish();
@@ -144,7 +144,8 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
           await this.#poll();
         } catch (thrown) {
           // A loop calls no return() now: its partitions would lie unread until the session ends.
-          if (this.#token) await this.#ask("leave", this.#said).catch(() => undefined);
+          this.stop();
+          await this.#leave().catch(() => undefined);
           throw thrown;
         }
         if (this.#token && this.#isAllDone && this.#idleIn <= 0) break;
@@ -199,7 +200,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
 
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
     const done = this.#turn.then(work);
-    this.#turn = done.catch(() => this.#cancelHeartbeat());
+    this.#turn = done.catch(() => undefined);
     return done;
   }
 
@@ -284,10 +285,11 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     if (delayMs === null) throw thrown;
     if (this.#failedCommits) warnOfRepeat(thrown.message);
     // It has failed for retryMsMax, and would look like a topic without records.
-    else if (thrown.retryable) console.warn(`Rivulet: cannot poll: ${thrown.message}`);
+    const isOutage = thrown.retryable && !this.#failedCommits;
+    if (isOutage) console.warn(`Rivulet: cannot poll: ${thrown.message}`);
     await pause(this.#transport.environment, delayMs, this.#life.signal).catch(() => undefined);
-    // It would end as idle, while records may wait.
-    if (this.#token && this.#isAllDone && this.#idleIn <= 0) throw thrown;
+    // It would end as idle, while records may wait; or never, if it has not joined.
+    if ((this.#token || isOutage) && this.#isAllDone && this.#idleIn <= 0) throw thrown;
   }
 
   /** Nothing of what came before counts any more. */

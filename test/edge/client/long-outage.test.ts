@@ -1,12 +1,13 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { Client } from "../../../edge/client/client.ts";
 import { defaultEnvironment } from "../../../edge/client/environment.ts";
 
 const failureOf = (work: Promise<unknown>) => work.catch((error: unknown) => error);
 
-test("while no node answers, a producer gives up what waits after two batches, as never sent", async () => {
+/** Its time passes as fast as it is waited for. */
+function outage() {
   let now = 0;
-  const environment = {
+  return {
     ...defaultEnvironment,
     monotonic: () => now,
     fetch: () => Promise.reject(new Error("down")),
@@ -18,14 +19,31 @@ test("while no node answers, a producer gives up what waits after two batches, a
       return () => clearImmediate(handle);
     },
   };
+}
+
+test("while no node answers, a producer gives up what waits after two batches, as never sent", async () => {
+  const environment = outage();
   const producer = new Client("http://down", {}, environment).producer({ maxCount: 1 });
   const sent = Array.from({ length: 20 }, () => producer.send("t", { value: "x" }));
   expect(await failureOf(producer.flush())).toMatchObject({ code: "connection_failed" });
-  expect(Math.round(now / 120_000)).toBe(2);
+  expect(Math.round(environment.monotonic() / 120_000)).toBe(2);
   expect(await failureOf(sent[1])).toMatchObject({ sideEffects: "unknown" });
   expect(await failureOf(sent[2])).toMatchObject({
     code: "connection_failed",
     sideEffects: "none",
   });
   expect(producer.bufferedBytes).toBe(0);
+});
+
+test("a member that could never join rejects when its idleMs has ended, and lets go of its signal", async () => {
+  const stop = new AbortController();
+  using warn = spyOn(console, "warn").mockImplementation(() => {
+    if (warn.mock.calls.length > 1) stop.abort();
+  });
+  using added = spyOn(stop.signal, "addEventListener");
+  using removed = spyOn(stop.signal, "removeEventListener");
+  const group = new Client("http://down", {}, outage()).group("g");
+  const working = group.consume("t", () => undefined, { idleMs: 3_000, signal: stop.signal });
+  expect(await failureOf(working)).toMatchObject({ code: "connection_failed" });
+  expect(removed).toHaveBeenCalledTimes(added.mock.calls.length);
 });
