@@ -74,13 +74,13 @@ export class Progress {
     const text = JSON.stringify(offsets);
     if (offsets.length === 0 || (text === this.#told && world.monotonic() < this.#renewAt)) return;
     const path = `/v1/groups/${namesOf(app).lagGroup}/offsets`;
+    const limit = { ms: patienceMs, signal };
     try {
-      for (const some of portions(offsets, positionsPerRequestMax))
-        await withDeadline(world, { ms: patienceMs, signal }, async (limited) => {
-          await this.#purge(positions, limited);
-          const body = { offsets: some };
-          await client.ask({ method: "POST", path, body, repeatable: true, signal: limited });
-        });
+      await withDeadline(world, limit, (limited) => this.#purge(positions, limited));
+      for (const some of portions(offsets, positionsPerRequestMax)) {
+        const asked = { method: "POST", path, body: { offsets: some }, repeatable: true } as const;
+        await withDeadline(world, limit, (limited) => client.ask({ ...asked, signal: limited }));
+      }
       [this.#told, this.#renewAt] = [text, world.monotonic() + renewMs];
       warn("progress", null);
     } catch (error) {
