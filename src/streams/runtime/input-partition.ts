@@ -3,6 +3,7 @@
 // Promise: a group answers from its last look at its partitions until one of them changes. So the choice of a record costs a
 // look at one group, and a step for each of the others. Left to others: filling the queues (input-topic.ts).
 
+import type { Page } from "../../../edge/client/client.ts";
 import type { InputRecord } from "../../dataflow/ports.ts";
 
 /** A partition that has been at its end for so long delays stream time by no more than that. */
@@ -20,6 +21,10 @@ interface Start {
   readonly time: number;
   readonly readsAgain: boolean;
 }
+
+type Bounds = Page["partitions"][number];
+/** `now`: monotonic ms. */
+type Arrival = Readonly<Record<"askedTick" | "tick" | "now", number>>;
 
 export class InputPartition {
   readonly group: PartitionGroup;
@@ -54,6 +59,8 @@ export class InputPartition {
     this.readOffset = at.readsAgain ? -1 : at.offset;
     this.againEnd = at.readsAgain ? at.offset : -1;
     this.time = at.time;
+    group.partitions.push(this);
+    group.changed();
   }
 
   /** Of the head, or of what is read next. */
@@ -81,10 +88,33 @@ export class InputPartition {
     this.group.changed();
   }
 
-  append(records: readonly TimedRecord[]): void {
-    this.#queue = [...this.#queue.slice(this.#taken), ...records];
-    [this.head, this.#taken] = [this.#queue[0], 0];
-    this.queuedBytes = this.#queue.reduce((sum, record) => sum + bytesOf(record), 0);
+  /** Answers may overlap, and overtake each other. */
+  receive(records: readonly TimedRecord[], bounds: Bounds, at: Arrival): void {
+    const { nextOffset, highWatermark, lastStableOffset = highWatermark } = bounds;
+    if (nextOffset < this.readOffset) return;
+    const fresh = records.filter(({ offset }) => offset >= this.readOffset);
+    if (fresh.length > 0) {
+      this.#queue = [...this.#queue.slice(this.#taken), ...fresh];
+      [this.head, this.#taken] = [this.#queue[0], 0];
+      this.queuedBytes = this.#queue.reduce((sum, record) => sum + bytesOf(record), 0);
+      [this.arrivedTick, this.quietSince] = [at.tick, Infinity];
+    }
+    [this.readOffset, this.endOffset] = [nextOffset, lastStableOffset];
+    this.endSeenTick =
+      nextOffset < lastStableOffset ? -1 : Math.max(at.askedTick, this.endSeenTick);
+    // A transaction that is open here may show in other partitions already, and would make its own records late.
+    this.quietSince = nextOffset < highWatermark ? Infinity : Math.min(this.quietSince, at.now);
+    this.group.changed();
+  }
+
+  leaveReach(): void {
+    [this.isOutOfReach, this.quietSince] = [true, Infinity];
+    this.group.changed();
+  }
+
+  enterReach(): void {
+    [this.isOutOfReach, this.awaitedSince] = [false, null];
+    this.group.changed();
   }
 }
 
@@ -117,7 +147,7 @@ export class PartitionGroup {
   #heads: Heads | null = null;
   #times: Times | null = null;
 
-  /** Whoever adds or changes a partition says so. */
+  /** For its partitions alone. */
   changed(): void {
     this.#heads = this.#times = null;
   }

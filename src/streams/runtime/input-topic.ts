@@ -176,10 +176,7 @@ export class InputTopic {
       };
       if (!isOwn(partition)) continue;
       if (this.partitions.length % groupPartitionsMax === 0) this.groups.push(new PartitionGroup());
-      const one = new InputPartition(this.groups.at(-1)!, partition, at);
-      this.partitions.push(one);
-      one.group.partitions.push(one);
-      one.group.changed();
+      this.partitions.push(new InputPartition(this.groups.at(-1)!, partition, at));
     }
   }
 
@@ -214,8 +211,7 @@ export class InputTopic {
   async #reach(one: InputPartition): Promise<void> {
     const { signal, world } = this.#around;
     const name = `partition ${this.name}-${one.partition}`;
-    [one.isOutOfReach, one.quietSince] = [true, Infinity];
-    one.group.changed();
+    one.leaveReach();
     for (let ms = patienceMs.first; !signal.aborted; ms = Math.min(2 * ms, patienceMs.max)) {
       try {
         await this.#loneReads.runUntil(
@@ -231,8 +227,7 @@ export class InputTopic {
         await pause(world, againMs, signal);
       }
     }
-    [one.isOutOfReach, one.awaitedSince] = [false, null];
-    one.group.changed();
+    one.enterReach();
     this.#around.warn(name, null);
     this.read(0, [one.group]);
   }
@@ -269,7 +264,11 @@ export class InputTopic {
         this.#size.fit({ bytes, ms: world.monotonic() - askedAt });
       const records = page.records.map((record) => timedOf(this.name, record));
       if (records.length > 0) await this.#choice.prepare(records);
-      this.#take({ records, partitions: page.partitions }, { wanted, askedTick });
+      const own = Map.groupBy(records, ({ partition }) => partition);
+      const bounds = new Map(page.partitions.map((one) => [one.partition, one]));
+      const at = { askedTick, tick: this.#around.tick(), now: world.monotonic() };
+      for (const one of wanted)
+        one.receive(own.get(one.partition) ?? [], bounds.get(one.partition)!, at);
     } catch (error) {
       if (hasCode(error, "attempt_timed_out")) this.#size.fit({ bytes: 0, ms });
       if (!hasCode(error, "offset_out_of_range")) throw error;
@@ -289,34 +288,6 @@ export class InputTopic {
       maxRecords: Math.floor(Math.min(records, room / recordOverheadBytes)),
       maxBytes: Math.floor(Math.min(bytes, room)),
     };
-  }
-
-  #take(
-    page: Pick<Page, "partitions"> & { records: readonly TimedRecord[] },
-    { wanted, askedTick }: { wanted: readonly InputPartition[]; askedTick: number },
-  ): void {
-    const records = Map.groupBy(page.records, ({ partition }) => partition);
-    const bounds = new Map(page.partitions.map((one) => [one.partition, one]));
-    for (const one of wanted) {
-      const {
-        nextOffset,
-        highWatermark,
-        lastStableOffset = highWatermark,
-      } = bounds.get(one.partition)!;
-      if (nextOffset < one.readOffset) continue;
-      one.group.changed();
-      const fresh =
-        records.get(one.partition)?.filter(({ offset }) => offset >= one.readOffset) ?? [];
-      if (fresh.length > 0) {
-        one.append(fresh);
-        [one.arrivedTick, one.quietSince] = [this.#around.tick(), Infinity];
-      }
-      [one.readOffset, one.endOffset] = [nextOffset, lastStableOffset];
-      one.endSeenTick = nextOffset < lastStableOffset ? -1 : Math.max(askedTick, one.endSeenTick);
-      // A transaction that is open here may show in other partitions already, and would make its own records late.
-      if (nextOffset < highWatermark) one.quietSince = Infinity;
-      else one.quietSince = Math.min(one.quietSince, this.#around.world.monotonic());
-    }
   }
 
   /** What retention took cannot be had; a log that is shorter than it was is not the one that the state was made of. */
