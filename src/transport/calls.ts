@@ -42,6 +42,8 @@ export interface CallResult {
   /** Borrowed until release(). */
   readonly body?: readonly Uint8Array[];
   readonly release?: () => void;
+  /** It has not left this node: it was too large, its queue was full, or the connection had ended. */
+  readonly onUnsent?: () => void;
 }
 
 export type CallHandler = (call: IncomingCall) => Promise<CallResult>;

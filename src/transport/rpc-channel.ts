@@ -370,9 +370,8 @@ class LaneCalls implements RpcChannel {
     this.#incoming.set(key, call);
     this.#incomingBytes += bytes;
     try {
-      this.#answer({ from, id }, await handler(call));
+      this.#answer(call, id, await handler(call));
     } catch (thrown) {
-      // The handler's own, or the answer's head cannot be packed.
       this.#sendFault(from, id, thrown);
     } finally {
       this.#incoming.delete(key);
@@ -389,30 +388,27 @@ class LaneCalls implements RpcChannel {
     call.abort();
   }
 
-  #answer(
-    { from, id }: { from: number; id: number },
-    { head, body = [], release }: CallResult,
-  ): void {
-    let headBytes: Uint8Array;
+  /** Throws where it has not left. */
+  #answer({ from }: Incoming, id: number, result: CallResult): void {
+    const { head, body = [], release, onUnsent } = result;
+    let isHandedOver = false;
     try {
-      headBytes = encodeHead(head);
+      const headBytes = encodeHead(head);
+      const bytes = headBytes.length + lengthOf(body);
+      const doubt = { sideEffects: "unknown" } as const;
+      if (bytes > limits.packetBodyBytesMax)
+        throw new Fault("message_too_large", `Cannot answer: ${tooLarge(bytes)}`, doubt);
+      const message: CallMessage = { kind: "answer", id, verb: "", headLength: headBytes.length };
+      isHandedOver = true;
+      if (this.#send(from, message, { body: [headBytes, ...body], release })) return;
+      // A few large pages fill the queue, and "lost" would fail every call. At this code a reader pauses and asks again.
+      const detail = `Cannot answer with ${bytes} bytes: the queue of node ${this.#nodeId} is full`;
+      throw new Fault("node_unreachable", detail, doubt);
     } catch (thrown) {
-      release?.();
+      if (!isHandedOver) release?.();
+      onUnsent?.();
       throw thrown;
     }
-    const bytes = headBytes.length + lengthOf(body);
-    if (bytes > limits.packetBodyBytesMax) {
-      release?.();
-      const fault = new Fault("message_too_large", `Cannot answer: ${tooLarge(bytes)}`, {
-        sideEffects: "unknown",
-      });
-      return this.#sendFault(from, id, fault);
-    }
-    const message: CallMessage = { kind: "answer", id, verb: "", headLength: headBytes.length };
-    if (this.#send(from, message, { body: [headBytes, ...body], release })) return;
-    // A few large pages fill the queue, and "lost" would fail every call. At this code a reader pauses and asks again.
-    const detail = `Cannot answer with ${bytes} bytes: the queue of node ${this.#nodeId} is full`;
-    this.#sendFault(from, id, new Fault("node_unreachable", detail, { sideEffects: "unknown" }));
   }
 
   #refuse({ from }: InPacket, id: number, fault: Fault): void {

@@ -23,8 +23,8 @@ import type { KnownGroups } from "./known-groups.ts";
 import type { LeaseRequest } from "../shares.ts";
 import { tooLate } from "./led-share.ts";
 import { countOf } from "./led-shares.ts";
-import { acquireMs, keyOf, patience, returnsOf } from "./share-calls.ts";
-import type { Answer, Ask, Demand, Taken } from "./share-calls.ts";
+import { acquireMs, keyOf, patience, returnsOfAll } from "./share-calls.ts";
+import type { Answer, Ask, Demand, Question, Taken } from "./share-calls.ts";
 import { acknowledge } from "./settling.ts";
 import type { Wait, Waits } from "./waits.ts";
 
@@ -64,8 +64,6 @@ export interface Acquired {
   readonly partitions: readonly (Place & { readonly outcome: Taken | Refusal })[];
   readonly leaseMs: number;
 }
-
-type Told = Answer<"acquire"> | Refusal;
 
 /** One partition of the request. */
 interface Source extends Omit<Wait, "order"> {
@@ -199,6 +197,7 @@ export class Acquiring {
   }
 
   async #round(due: readonly Source[], demand: Demand): Promise<void> {
+    const { where, signal } = this.#wanted;
     this.#leaseMs = demand.leaseMs;
     const byLeader = Map.groupBy(due, (source) => this.#leaderOf(source));
     // Begun in any case: others may always have enough.
@@ -211,10 +210,13 @@ export class Acquiring {
       if (leader === null || maxRecords <= 0 || maxBytes <= 0) continue;
       if (this.#records > 0)
         timer ??= this.#parts.world.setTimer(demand.leaseMs * patience, () => late.resolve(null));
-      const asking = this.#ask(leader, sources, { ...demand, maxRecords, maxBytes });
+      const question = this.#questionFor(leader, sources, { ...demand, maxRecords, maxBytes });
+      const asking = this.#parts.ask(leader, question, acquireMs, signal);
       const answer = await Promise.race([asking, late.promise]);
       if (answer === null) {
-        void asking.then((told) => this.#handBack(sources, told, demand));
+        void asking.then((told) =>
+          acknowledge(this.#parts, { ...returnsOfAll(question, told), where }),
+        );
         break;
       }
       this.#heard(leader, sources, answer);
@@ -238,29 +240,18 @@ export class Acquiring {
     if (typeof found !== "number") this.#refused(source, found);
   }
 
-  #ask(leader: number, sources: readonly Source[], demand: Demand): Promise<Told> {
-    const { ask, waits } = this.#parts;
+  #questionFor(leader: number, sources: readonly Source[], demand: Demand): Question<"acquire"> {
+    const waits = this.#waiter !== null;
     for (const source of sources) {
       source.state = "asked";
       source.order = demand.order;
-      if (this.#waiter !== null) waits.expect(source, leader);
+      if (waits) this.#parts.waits.expect(source, leader);
     }
-    const { groupId, signal } = this.#wanted;
-    const asked = { groupId, places: sources.map(({ place }) => place), demand };
-    const question = { kind: "acquire", ...asked, waits: this.#waiter !== null } as const;
-    return ask(leader, question, acquireMs, signal);
+    const places = sources.map(({ place }) => place);
+    return { kind: "acquire", groupId: this.#wanted.groupId, places, demand, waits };
   }
 
-  async #handBack(sources: readonly Source[], answer: Told, { holder }: Demand): Promise<void> {
-    const partitions = (answer.ok ? answer.outcomes : []).flatMap((taken, at) => {
-      const acks = returnsOf(taken, holder);
-      return acks.length === 0 ? [] : { ...sources[at].place, acks };
-    });
-    const { groupId, where } = this.#wanted;
-    await acknowledge(this.#parts, { groupId, where, partitions, isAtomic: false });
-  }
-
-  #heard(leader: number, sources: readonly Source[], answer: Told): void {
+  #heard(leader: number, sources: readonly Source[], answer: Answer<"acquire"> | Refusal): void {
     if (answer.ok) this.#parts.waits.heard(leader, answer.process);
     for (const [at, source] of sources.entries()) {
       const outcome = answer.ok ? answer.outcomes.at(at) : answer;

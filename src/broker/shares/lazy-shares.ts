@@ -39,9 +39,9 @@ export class LazyShares {
       return mayMatter ? asked.then((answer) => this.#follow(request, answer)) : asked;
     };
     this.groups = { ...this.#plain, ask };
-    parts.calls.serve(shareVerb, async ({ from, head }) => ({
-      head: await (await this.open()).answer(from, head as AnyQuestion),
-    }));
+    parts.calls.serve(shareVerb, async ({ from, head }) =>
+      (await this.open()).serve(from, head as AnyQuestion),
+    );
   }
 
   open(): Promise<ShareService> {

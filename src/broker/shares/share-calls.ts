@@ -117,11 +117,13 @@ export function asking(
     timeoutMs: number,
     signal?: AbortSignal,
   ) => {
+    // Records that a slow line brings too late would be so at every delivery, and be given up unseen.
+    const isPatient = head.kind === "acquire";
     try {
       const answer =
         to === nodeId
           ? await answerHere(head as AnyQuestion, signal)
-          : (await calls.call({ to, verb: shareVerb, head, timeoutMs })).head;
+          : (await calls.call({ to, verb: shareVerb, head, timeoutMs, isPatient })).head;
       return answer as Answer<K> | Refusal;
     } catch (thrown) {
       return refusalOf(thrown);
@@ -134,6 +136,18 @@ export function returnsOf(taken: Taken | Refusal, holder: string): readonly Ackn
   return (taken.ok ? taken.acquired : []).map(({ firstOffset: first, lastOffset: last }) => {
     return { holder, first, last, type: "return" };
   });
+}
+
+/** Likewise of a whole answer. */
+export function returnsOfAll(
+  { groupId, places, demand }: Question<"acquire">,
+  answer: Answer<"acquire"> | Refusal,
+): Question<"acknowledge"> {
+  const partitions = (answer.ok ? answer.outcomes : []).flatMap((taken, at) => {
+    const acks = returnsOf(taken, demand.holder);
+    return acks.length === 0 ? [] : { ...places[at], acks };
+  });
+  return { kind: "acknowledge", groupId, partitions, isAtomic: false };
 }
 
 /** Names a share partition. */

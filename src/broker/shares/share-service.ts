@@ -8,6 +8,7 @@ import type { ShareConfigs } from "../../groups/share/share-configs.ts";
 import { limits } from "../../limits.ts";
 import type { Acknowledgement } from "../../shares/share-partition.ts";
 import type { Place } from "../../shares/state-machine.ts";
+import type { CallResult } from "../../transport/calls.ts";
 import { tooManyWaiters } from "../fetch.ts";
 import type { GroupVerbs } from "../groups.ts";
 import type { BrokerParts } from "../local-broker.ts";
@@ -30,7 +31,8 @@ import { leasedRecords, outside, readSettlement, refuseLease } from "./leases.ts
 import type { LedParts } from "./led-share.ts";
 import { LedShares } from "./led-shares.ts";
 import { acknowledge, releaseAll } from "./settling.ts";
-import { asking, type AnyQuestion, type Demand, type Question } from "./share-calls.ts";
+import { asking, returnsOfAll } from "./share-calls.ts";
+import type { Answer, AnyQuestion, Demand, Question } from "./share-calls.ts";
 import * as offsets from "./share-offsets.ts";
 import { Waits } from "./waits.ts";
 
@@ -176,6 +178,14 @@ export class ShareService implements ShareVerbs {
     const { controller, reaches, ask } = this.#parts;
     const nodes = [...controller.state.nodes.keys()].filter(reaches);
     await Promise.all(nodes.map((to) => ask(to, { kind: "forget", ...what }, forgetMs)));
+  }
+
+  /** For another node. Many large answers at once fill the queue to it: records would be given up that no worker has seen. */
+  async serve(from: number, question: AnyQuestion): Promise<CallResult> {
+    const head = await this.answer(from, question);
+    if (question.kind !== "acquire") return { head };
+    const returns = () => returnsOfAll(question, head as Answer<"acquire"> | Refusal);
+    return { head, onUnsent: () => void this.#led.acknowledge(returns()) };
   }
 
   async answer(from: number, question: AnyQuestion, signal?: AbortSignal): Promise<object> {
