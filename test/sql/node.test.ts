@@ -137,6 +137,18 @@ test("a query that fails stops no other, and a record that cannot be read is tol
   expect(JSON.stringify(pushed.lines)).toContain('"warning":"A record was left out');
 }, 120_000);
 
+test("each query of a script counts only the records that it has left out itself", async () => {
+  await using broker = await startBroker();
+  const sql = sqlAt(broker.url);
+  await sql.rows(orders);
+  await broker.send("orders", { key: "ann", value: "no JSON" });
+  const answer = await sql.post({ sql: "SELECT * FROM orders; SELECT * FROM orders" });
+  expect((await answer.text()).match(/[^"]*left out/g)).toEqual([
+    "A record was left out",
+    "A record was left out",
+  ]);
+}, 120_000);
+
 test("parameters are values; a refusal has its code and place; events carry the cursor as their id", async () => {
   await using broker = await startBroker();
   const sql = sqlAt(broker.url);

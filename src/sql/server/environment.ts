@@ -22,14 +22,21 @@ export async function environmentOf(
   { folders, world }: TaskContext,
   settings: Settings,
 ): Promise<RunEnvironment> {
-  let count = 0;
-  let last: unknown = null;
   return {
     functions: await loadFunctions(functionFiles(folders.plugins)),
     clock: world,
     changes: Number(settings["cache.max.bytes.buffering"]) === 0 ? "every" : "net",
     onError:
       String(settings["ksql.fail.on.production.error"]).toLowerCase() === "false" ? "skip" : "stop",
+    ...newTroubleLog(),
+  };
+}
+
+/** One for each query, also where they share a Worker. */
+export function newTroubleLog(): Pick<RunEnvironment, "log" | "takeTrouble"> {
+  let count = 0;
+  let last: unknown = null;
+  return {
     log(error) {
       [count, last] = [count + 1, error];
     },

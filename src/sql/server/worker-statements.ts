@@ -29,7 +29,7 @@ import { register, subjectOf } from "../plan/schemas.ts";
 import type { Statement } from "../syntax.ts";
 import { assertSchema, assertTopic } from "./assertions.ts";
 import { connectorStatement } from "./connectors.ts";
-import { environmentOf, type RunEnvironment } from "./environment.ts";
+import { environmentOf, newTroubleLog, type RunEnvironment } from "./environment.ts";
 import type { Done, Outcome, SqlEvent } from "./events.ts";
 import { printEvents } from "./print.ts";
 import { pushEvents } from "./push.ts";
@@ -92,7 +92,7 @@ class Runner {
 
   async *#planned(statement: PlannedStatement, text: string): AsyncGenerator<WorkerAnswer> {
     const { client, world, signal } = this.#context;
-    const environment = this.#environment;
+    const environment = { ...this.#environment, ...newTroubleLog() };
     const plan = await planStatement(statement, {
       ...this.#question,
       catalogue: this.#catalogue,
