@@ -61,7 +61,7 @@ function describe(
     "",
     ...levelLines(cluster),
     `controller  ${groupText(controller)}`,
-    `partitions  ${partitionsText(partitions)}`,
+    `partitions  ${partitionsText(partitions, nodes)}`,
     ...partitions
       .filter((one) => one.leader === null || one.members.some(isBehind) || isCopying(one))
       .sort(internalLast)
@@ -175,14 +175,20 @@ function groupText({ leader, term, members }: GroupRow): string {
   return `${led}; members ${shown.join(", ")}`;
 }
 
-function partitionsText(items: readonly PartitionRow[]): string {
-  const leaderless = items.filter(({ leader }) => leader === null).length;
-  const behind = items.filter(({ members }) => members.some(isBehind)).length;
-  const copying = items.filter(isCopying).length;
+function partitionsText(items: readonly PartitionRow[], nodes: readonly NodeRow[]): string {
+  const down = new Set(nodes.flatMap(({ nodeId, state }) => (state === "down" ? nodeId : [])));
+  const count = (what: string, is: (row: PartitionRow) => boolean): readonly string[] => {
+    const { length } = items.filter(is);
+    return length > 0 ? [`${length} ${what}`] : [];
+  };
   const faults = [
-    ...(leaderless > 0 ? [`${leaderless} without a leader`] : []),
-    ...(behind > 0 ? [`${behind} with a replica that is behind`] : []),
-    ...(copying > 0 ? [`${copying} with a replica that is still to be copied`] : []),
+    ...count("without a leader", ({ leader }) => leader === null),
+    // Where nothing is written, a replica that is dead is never behind.
+    ...count("with a replica on a node that is down", (row) =>
+      row.assigned.some((id) => down.has(id)),
+    ),
+    ...count("with a replica that is behind", ({ members }) => members.some(isBehind)),
+    ...count("with a replica that is still to be copied", isCopying),
   ];
   return `${items.length}${faults.length === 0 ? ", all led" : `; ${faults.join(", ")}`}`;
 }

@@ -141,6 +141,15 @@ describe("cluster status", () => {
     expect(code).toBe(1);
   });
 
+  test("does not say all is well while a dead node has every record of an idle partition", async () => {
+    const members = [1, 2].map((nodeId) => ({ nodeId, voter: true, inSync: true }));
+    const row = { topic: "a", leader: 1, term: 7, members };
+    const items = [[1], [1, 2]].map((assigned, partition) => ({ ...row, partition, assigned }));
+    const { url } = openDoor({ nodes: [node(1), node(2, { state: "down" })], items });
+    const { out } = await runLine(`cluster status --url ${url}`);
+    expect(out).toEndWith("partitions  2; 1 with a replica on a node that is down\n");
+  });
+
   test("warns of the node's full disk, though all partitions are led", async () => {
     const { url } = openDoor({ storageFull: true });
     expect((await runLine(`cluster status --url ${url}`)).out).toContain(
