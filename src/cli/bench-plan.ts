@@ -53,7 +53,7 @@ export function planOf(options: Options): BenchPlan {
       `--batch ${batch} of --record-bytes ${recordBytes} makes requests of ${recordBytes * batch} bytes; at most ${benchBounds.requestBytesMax} fit into a topic's batch`,
     );
   const phases = phaseNames.filter((name) => only.length === 0 || only.includes(name));
-  if (topic === null && phases.includes("read") && !phases.includes("write"))
+  if (topic === null && needsRecords({ phases }))
     throw new Failure(
       "There is nothing to read in a new topic: name one (--topic NAME), or let the bench write too (--only write,read)",
     );
@@ -62,6 +62,11 @@ export function planOf(options: Options): BenchPlan {
       `${options.url} is another machine, and a bench loads it as much as it can. If that is meant: --yes`,
     );
   return { phases, durationMs, recordBytes, batch, inFlight, topic, confirmed: options.yes };
+}
+
+/** It reads records that it has not written before. */
+export function needsRecords({ phases }: Pick<BenchPlan, "phases">): boolean {
+  return phases.includes("read") && !phases.includes("write");
 }
 
 /** Whether the plan writes records into the topic. */

@@ -8,7 +8,7 @@
 
 import { systemWorld } from "../world.ts";
 import { phases } from "./bench-phases.ts";
-import { planOf, writes, type BenchPlan } from "./bench-plan.ts";
+import { needsRecords, planOf, writes, type BenchPlan } from "./bench-plan.ts";
 import { benchJson, benchTable } from "./bench-report.ts";
 import { PhaseRun, type BenchContext, type PhaseFigures } from "./bench-run.ts";
 import { Client, segment } from "./client.ts";
@@ -67,6 +67,7 @@ async function openTopic(client: Client, plan: BenchPlan): Promise<BenchTopic> {
           "Only reading it: --only read. A topic of the bench's own: leave out --topic",
       );
     if (there) return { name, path, own: false };
+    if (needsRecords(plan)) throw new Failure(`There is no topic ${name} to read`);
   }
   // A name that somebody takes between the question and this is a 409, and a failure.
   await client.ask("/v1/topics", { method: "POST", body: { name } });

@@ -76,6 +76,7 @@ describe("rivulet bench", () => {
 
   for (const [line, hint] of [
     ["--only read", "There is nothing to read in a new topic"],
+    ["--only read --topic nope", "There is no topic nope to read"],
     ["--batch 10000 --record-bytes 200", "makes requests of 2000000 bytes"],
     ["--url http://10.0.0.1:7480", "is another machine"],
     ["--url http://127.0.0.1:1,http://0.0.0.0:1", "is another machine"],
