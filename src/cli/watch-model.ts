@@ -164,6 +164,8 @@ export class WatchModel {
     this.#take({ ...controller, name: controllerName, topic: "", assigned: [] }, nodeId, at);
     for (const one of partitions.items)
       this.#take({ ...one, name: partitionName(one) }, nodeId, at);
+    // A follower's list may lack a new topic.
+    this.#forget(partitions, (group) => group.leader === nodeId);
   }
 
   /** Whether the node answers, and from a region that can ask the leaders. */
@@ -184,7 +186,7 @@ export class WatchModel {
     for (const one of partitions.items) this.#takeReport(partitionName(one), one);
     // Without members it is only what a follower believes.
     if (cluster.controller.members.length > 0) this.#takeReport(controllerName, cluster.controller);
-    this.#forget(new Set(told.map(({ name }) => name)), partitions);
+    this.#forget(partitions, () => true);
   }
 
   /** Time has passed: who is silent is down, what nobody claims is leaderless. To be called each `lookMs`. */
@@ -359,10 +361,12 @@ export class WatchModel {
     this.#events.push({ kind: "leader", group: group.name, term, ...group.gap });
   }
 
-  /** Groups of deleted topics are forgotten, when the whole list was told. */
-  #forget(told: ReadonlySet<string>, { items, total }: PartitionsAnswer): void {
+  /** Groups of deleted topics are forgotten, when the whole list was told by who `wouldKnow` them. */
+  #forget({ items, total }: PartitionsAnswer, wouldKnow: (group: WatchedLog) => boolean): void {
     if (items.length < total) return;
-    for (const name of this.groups.keys()) if (!told.has(name)) this.groups.delete(name);
+    const told = new Set([controllerName, ...items.map(partitionName)]);
+    for (const [name, group] of this.groups)
+      if (!told.has(name) && wouldKnow(group)) this.groups.delete(name);
   }
 }
 

@@ -95,6 +95,22 @@ describe("a watcher", () => {
     expect(cluster.screen()).toContain("last gap: none since this began");
   });
 
+  test("takes a deleted topic for gone when its leader does, and not for leaderless", () => {
+    const cluster = new MadeUp();
+    const lack = (nodeId: number) => {
+      const partitions = { items: [], total: 0 };
+      cluster.model.saw({ ...cluster.told(nodeId), partitions, at: cluster.at });
+    };
+    cluster.pass(500);
+    lack(2);
+    expect([...cluster.model.groups.keys()]).toEqual(["controller", "orders-0"]);
+    for (; cluster.at < 1_400; cluster.look()) {
+      cluster.at += 100;
+      for (const nodeId of cluster.alive) lack(nodeId);
+    }
+    expect(cluster.events).toEqual([]);
+  });
+
   test("tells each step of a move once, whatever a follower still believes", () => {
     const cluster = new MadeUp();
     const say = (nodeId: number, members: readonly MemberRow[]) => {
