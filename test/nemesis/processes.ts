@@ -46,7 +46,7 @@ export interface ClusterProcesses {
 
 /** Forms a cluster of `count` nodes and waits until each is ready. */
 export async function startCluster(options: {
-  readonly network: Network;
+  readonly network: Pick<Network, "ip" | "on" | "canCut">;
   /** Default: where links can be cut, since both need root. */
   readonly smallDisk?: boolean;
   readonly count: number;
