@@ -401,6 +401,7 @@ const doubling = Array.from(
 );
 
 describe("a statement is refused", () => {
+  const loop = "would read its own results";
   test.each([
     ["add ORDERS.ID", "CREATE STREAM out AS SELECT total FROM orders"],
     ["AS_VALUE", "CREATE STREAM out AS SELECT id, id AS again, total FROM orders"],
@@ -463,11 +464,8 @@ describe("a statement is refused", () => {
       "same sources, joins, keys",
       "CREATE VIEW v AS SELECT SUM(paid) AS s FROM payments; CREATE OR REPLACE VIEW v AS SELECT SUM(id) AS s FROM payments",
     ],
-    [
-      "would read its own results",
-      "CREATE STREAM s WITH (kafka_topic='payments') AS SELECT * FROM payments",
-    ],
-    ["would read its own results", "INSERT INTO payments SELECT * FROM payments"],
+    [loop, "CREATE STREAM s WITH (kafka_topic='payments') AS SELECT * FROM payments"],
+    [loop, "INSERT INTO payments SELECT * FROM payments"],
     [
       "only its query writes to it",
       "CREATE TABLE t AS SELECT * FROM customers; INSERT INTO t VALUES (1, 'de')",
