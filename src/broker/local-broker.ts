@@ -54,7 +54,8 @@ import type { TransactionVerbs } from "./transactions.ts";
 import { clusterVerbs, recordVerbs, topicVerbs } from "./verbs.ts";
 import type { WaitRoom } from "./wait-room.ts";
 
-export interface BrokerParts extends Pick<RegistryParts, "calls" | "openFormats" | "settings"> {
+export interface BrokerParts extends Pick<RegistryParts, "calls" | "openFormats"> {
+  readonly settings: RegistryParts["settings"] & { readonly stateBytesMax: number };
   readonly world: World;
   readonly slabs: SlabPool;
   /** Of the whole broker: nothing is taken once it is over. */

@@ -39,6 +39,12 @@ export interface StartOffset extends Place {
   readonly startOffset: number;
 }
 
+/** The coordinator's node has no room for more batches. It takes them all the same: keys would wait for a write that it refused.
+ *  Older nodes do not say. */
+export interface Crowding {
+  readonly isCrowded?: boolean;
+}
+
 interface Exchanges {
   /** Nothing changes where the group has met the topic before. */
   begin: {
@@ -56,13 +62,13 @@ interface Exchanges {
       readonly refusedBy?: unknown;
     };
     /** null: the group has not begun the topic. */
-    answer: { readonly state: Snapshot | null };
+    answer: Crowding & { readonly state: Snapshot | null };
   };
   write: {
     request: Place &
       SavedProgress &
       Pick<Snapshot, "stateEpoch" | "leaderEpoch" | "createTimestamp">;
-    answer: object;
+    answer: Crowding;
   };
   set: { request: { readonly offsets: readonly StartOffset[] }; answer: object };
   /** null: of all topics. */
@@ -75,7 +81,7 @@ interface Exchanges {
   describe: {
     request: object;
     /** `era`: see eraOf(). Older nodes name none. */
-    answer: {
+    answer: Crowding & {
       readonly partitions: readonly (StartOffset & {
         readonly doneCount: number;
         readonly era?: string;
@@ -123,6 +129,10 @@ interface Outcome {
 const statesMax = 50_000;
 /** Of memory, without names and batches. */
 const stateBytes = 400;
+/** Of memory, without texts. */
+const batchBytes = 100;
+/** Of what a node's coordinators share. */
+const part = 3 / 4;
 /** How often the states of deleted topics are looked for, ms. */
 const sweepMs = 600_000;
 const done = { ok: true } as const;
@@ -134,7 +144,7 @@ export function shareStateMachine(topics: Topics, room = new NodeRoom()): Machin
     apply,
     recordsOf: (_, state) => [{ type: "snapshot", ...state }],
     takeOver(at) {
-      const usage = new Usage(() => ({ groups: 0, bytes: bytesOf([...at.states.keys()]) }));
+      const usage = new Usage(() => ({ groups: 0, bytes: bytesOfAll(at.states) }));
       room.enter(usage, at);
       return { memory: { room, usage, missed: null }, deadlines: [["sweep", at.now + sweepMs]] };
     },
@@ -199,7 +209,7 @@ function decide(request: ShareStates["request"], at: At): Outcome {
     const { startOffset } = value;
     return { topicId, partition, startOffset, doneCount: doneCount(value), era: eraOf(value) };
   });
-  return { answer: { ok: true, partitions } };
+  return { answer: { ok: true, partitions, ...crowding(0, at) } };
 }
 
 function open(request: StateRequest<"open">, at: At): Outcome {
@@ -213,7 +223,8 @@ function open(request: StateRequest<"open">, at: At): Outcome {
   // A partition that was added since the group began: all of its records are new to it.
   const progress = cutAt(before ?? { startOffset: 0, stateBatches: [] }, endOffset);
   const value = snapshotOf(key, { ...progress, leaderEpoch }, at);
-  return { records: [{ type: "snapshot", key, value }], answer: { ok: true, state: value } };
+  const answer = { ok: true, state: value, ...crowding(0, at) } as const;
+  return { records: [{ type: "snapshot", key, value }], answer };
 }
 
 /** Its own repeat, or a successor, may have overtaken the request: a cut would take back what was acknowledged since. */
@@ -226,10 +237,10 @@ function refuseSetback(request: StateRequest<"open">, state: Snapshot): Refusal 
   return refuse("fenced_leader_epoch", detail, { members: { refusedBy } });
 }
 
-function write(request: StateRequest<"write">, { states }: At): Outcome {
+function write(request: StateRequest<"write">, at: At): Outcome {
   const { groupId, topicId, partition, leaderEpoch, startOffset, stateBatches } = request;
   const key = { groupId, topicId, partition };
-  const before = states.get(nameOf(key))?.value;
+  const before = at.states.get(nameOf(key))?.value;
   if (before !== undefined && before.leaderEpoch > leaderEpoch)
     return { answer: laterLeader(leaderEpoch, before) };
   // A state that was deleted counts its epochs from 1 again.
@@ -240,8 +251,17 @@ function write(request: StateRequest<"write">, { states }: At): Outcome {
   }
   const { snapshotEpoch } = before;
   const update = { snapshotEpoch, leaderEpoch, startOffset, stateBatches };
-  const value = { ...update, deliveryCompleteCount: completeCount(merged(before, update)) };
-  return { records: [{ type: "update", key, value }], answer: done };
+  const after = merged(before, update);
+  const value = { ...update, deliveryCompleteCount: completeCount(after) };
+  const answer = { ...done, ...crowding(bytesOfBatches(after) - bytesOfBatches(before), at) };
+  return { records: [{ type: "update", key, value }], answer };
+}
+
+/** Counts what a state has gained or lost. */
+function crowding(bytes: number, at: At): Crowding {
+  const { room, usage } = at.memory;
+  usage.bytes += bytes;
+  return room.lends(usage, { bytes: 0, part }, at) ? {} : { isCrowded: true };
 }
 
 function set(groupId: string, offsets: readonly StartOffset[], at: At): Outcome {
@@ -259,7 +279,7 @@ function noRoomFor(keys: readonly ShareKey[], at: At): Refusal | null {
   const added = keys.map(nameOf).filter((name) => at.states.get(name) === undefined);
   if (added.length === 0) return null;
   const { room, usage } = at.memory;
-  if (!room.lends(usage, { bytes: bytesOf(added), part: 3 / 4 }, at))
+  if (!room.lends(usage, { bytes: bytesOf(added), part }, at))
     return refuse("policy_violation", nodeIsFull("more partitions of share groups"));
   // Counting is a walk over all.
   if (usage.bytes <= statesMax * stateBytes) return null;
@@ -271,6 +291,17 @@ function noRoomFor(keys: readonly ShareKey[], at: At): Refusal | null {
 /** A state holds what its name says once more. */
 const bytesOf = (names: readonly string[]): number =>
   names.reduce((sum, name) => sum + stateBytes + 2 * charBytes(name), 0);
+
+const bytesOfBatches = ({ stateBatches }: SavedProgress): number =>
+  stateBatches.reduce(
+    (sum, one) => sum + batchBytes + one.deadLetterTopic.length + 2 * one.reason.length,
+    0,
+  );
+
+function bytesOfAll(states: ReadStates<ShareState>): number {
+  const names = [...states.keys()];
+  return names.reduce((sum, name) => sum + bytesOfBatches(states.get(name)!.value), bytesOf(names));
+}
 
 /** A node may not know a new topic yet. One that the last sweep missed, and that catching up has not brought, was deleted. */
 function sweep({ states, memory, now }: At, topics: Topics): Decision<ShareStates> {

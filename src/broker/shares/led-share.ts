@@ -13,13 +13,14 @@ import {
   type Acknowledgement,
   type DeadLetter,
 } from "../../shares/share-partition.ts";
-import type { Place } from "../../shares/state-machine.ts";
+import type { Crowding, Place } from "../../shares/state-machine.ts";
 import { eraOf, type Snapshot } from "../../shares/state-records.ts";
 import { sleep, type Timer } from "../../world.ts";
 import type { CoordinatorsParts } from "../coordinators.ts";
 import type { PartitionLog } from "../partition-log.ts";
 import { writeDeadLetters, type LetterParts } from "./dead-letters.ts";
 import { LeaseLine } from "./lease-line.ts";
+import type { RecordRoom } from "./record-room.ts";
 import { askState, StateWriter } from "./saved-state.ts";
 import { returnsOf, type Counted, type Demand, type Taken } from "./share-calls.ts";
 import { Taking } from "./taking.ts";
@@ -33,7 +34,8 @@ export type ShareCounters = Record<
   number
 >;
 
-export type LedParts = CoordinatorsParts & LetterParts & { readonly counters: ShareCounters };
+export type LedParts = CoordinatorsParts &
+  LetterParts & { readonly counters: ShareCounters; readonly recordRoom: RecordRoom };
 
 export interface Whose extends Place {
   readonly groupId: string;
@@ -85,7 +87,9 @@ export async function openShare(parts: LedParts, whose: Whose): Promise<LedShare
   if (!opened.ok) return opened;
   if (opened.state === null)
     return refuse("fenced_state_epoch", `The offsets of group ${groupId} were deleted`);
-  return isLed() ? new LedShare(parts, { ...whose, isLed }, opened.state) : notLed;
+  return isLed()
+    ? new LedShare(parts, { ...whose, isLed }, { ...opened, ...opened.state })
+    : notLed;
 }
 
 function leadsIn(log: PartitionLog, here: Partition, term: number): boolean {
@@ -111,12 +115,17 @@ export class LedShare {
   #wasUsed = true;
   #isOver = false;
 
-  constructor(parts: LedParts, whose: Whose & { readonly isLed: () => boolean }, state: Snapshot) {
+  constructor(
+    parts: LedParts,
+    whose: Whose & { readonly isLed: () => boolean },
+    state: Snapshot & Crowding,
+  ) {
     this.era = eraOf(state);
     this.#parts = parts;
     this.#whose = whose;
     this.#line = new LeaseLine(parts.world);
     this.#partition = new SharePartition(state);
+    parts.recordRoom.enter(this.#partition, state);
     const { groupId, topicId, partition } = whose;
     const { stateEpoch, leaderEpoch, createTimestamp } = state;
     const fence = { groupId, topicId, partition, stateEpoch, leaderEpoch, createTimestamp };
@@ -124,7 +133,7 @@ export class LedShare {
       world: parts.world,
       partition: this.#partition,
       write: (progress) => askState(parts, { kind: "write", ...fence, ...progress }),
-      saved: () => this.#offer(),
+      saved: (answer) => this.hear(answer),
       fenced: () => this.drop(),
       isOver: () => this.#isOver,
     });
@@ -170,6 +179,12 @@ export class LedShare {
     return this.#follow();
   }
 
+  /** Its coordinator has answered: keys may be free, or room. */
+  hear(answer: Crowding): void {
+    this.#parts.recordRoom.hear(this.#partition, answer);
+    this.#offer();
+  }
+
   /** Called now and then: drops what nobody has used since the last call. Who still waits is made to ask again. */
   sweep(): void {
     const isBusy = this.#timer !== null || this.#isWritingLetters || !this.#writer.isIdle;
@@ -184,6 +199,7 @@ export class LedShare {
     this.#isOver = true;
     this.#timer?.timer.cancel();
     this.#stopHearing();
+    this.#parts.recordRoom.leave(this.#partition);
     this.#whose.warn(null);
     this.#whose.dropped();
     this.#tellAll();
@@ -203,13 +219,12 @@ export class LedShare {
     this.#demand = demand;
     // Before the first look: what comes while the log is read must not be missed.
     if (waiter !== null) this.#interested.add(waiter);
-    const { world, large } = this.#parts;
+    const { world, large, recordRoom } = this.#parts;
     const save = () => (this.#isOver ? Promise.resolve(notLed) : this.#writer.save());
-    const taking = new Taking(
-      { world, large, log: this.#whose.log, save },
-      this.#partition,
-      demand,
-    );
+    const taking = new Taking({ world, large, log: this.#whose.log, save }, this.#partition, {
+      ...demand,
+      slotsMax: recordRoom.slotsFor(this.#partition, demand),
+    });
     const taken = await taking.run();
     if (!this.#isInUse()) return notLed;
     if (taken.ok && taken.isCutShort) this.#tellAll();
@@ -221,7 +236,8 @@ export class LedShare {
   #offer(): void {
     if (this.#interested.size === 0 || this.#demand === null) return;
     const { available, slots, end } = this.#partition;
-    const { slotsMax, isolation } = this.#demand;
+    const { isolation } = this.#demand;
+    const slotsMax = this.#parts.recordRoom.slotsFor(this.#partition, this.#demand);
     const hasNew = slots.size < slotsMax && readEnd(this.#whose.log.bounds(), isolation) > end;
     if (available > 0 || hasNew) this.#tellAll();
   }
@@ -235,6 +251,7 @@ export class LedShare {
   /** Does what a change asks for: the count, the timer, dead letters, the saved state. */
   #follow(): Promise<Refusal | null> {
     this.#parts.counters.share_deliveries_total += this.#partition.takeDeliveries();
+    this.#parts.recordRoom.count(this.#partition);
     this.#setTimer();
     // Only a lease tells whether letters may carry their records.
     const mayWrite = this.#demand !== null && !this.#isWritingLetters;

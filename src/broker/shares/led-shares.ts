@@ -24,6 +24,8 @@ import {
 
 /** Open at one node, some kilobytes each at rest. While memory is short none is opened beyond a quarter of it. */
 const sharesMax = 100_000;
+/** So many records under way take as much. A state of a few bytes may open with thousands. */
+const recordsPerShare = 20;
 /** What nobody has used for so long goes, ms. */
 const idleMs = 300_000;
 /** Pauses in comparing what is open with the saved states, ms: thousands of groups at rest must cost little. */
@@ -188,8 +190,11 @@ export class LedShares {
     if (known !== undefined) return known.share ?? (await known.opening);
     if (log === null || "ok" in log) return log ?? notLed;
     const max = cacheLimit(this.#parts.world, sharesMax)();
-    if (this.#entries.size >= max)
-      return refuse("overloaded", `This node leads its ${max} partitions of share groups`);
+    if (this.#entries.size + this.#parts.recordRoom.records / recordsPerShare >= max)
+      return refuse(
+        "overloaded",
+        `This node leads its ${max} partitions of share groups, or as much in records under way`,
+      );
     const isOwn = (): boolean => this.#entries.get(key) === entry;
     const opening = openShare(this.#parts, {
       groupId,
@@ -235,7 +240,7 @@ export class LedShares {
     return news;
   }
 
-  /** This node may have missed a reset. A write would be refused, but who has nothing to lease writes nothing. */
+  /** This node may have missed a reset, or the end of a coordinator's room. A write would tell, but who has nothing to lease writes nothing. */
   async #compareAll(): Promise<void> {
     const { world } = this.#parts;
     const { signal } = this.#closing;
@@ -259,6 +264,7 @@ export class LedShares {
     const eras = new Map(saved.partitions.map((one) => [keyOf(groupId, one), one.era]));
     for (const { key, share } of open)
       if (!eras.has(key) || (eras.get(key) ?? share.era) !== share.era) share.drop();
+      else share.hear(saved);
   }
 
   #sweepLater(): void {

@@ -3,10 +3,10 @@
 // Promise: one write at a time, with all that has happened until it leaves; what a write could not bring is part of the
 // next. So what is saved is always a moment of the past, never a later record's end without an earlier one's.
 
-import { doubted, granted, refuse, type Done, type Refusal } from "../../errors.ts";
+import { doubted, granted, refuse, type Refusal } from "../../errors.ts";
 import type { SharePartition } from "../../shares/share-partition.ts";
 import { merged, type SavedProgress } from "../../shares/state-batches.ts";
-import type { StateAnswer, StateKind, StateRequest } from "../../shares/state-machine.ts";
+import type { Crowding, StateAnswer, StateKind, StateRequest } from "../../shares/state-machine.ts";
 import type { World } from "../../world.ts";
 import { logOf, shareStateTopic, type CoordinatorsParts } from "../coordinators.ts";
 import { verbs } from "../partition-verbs.ts";
@@ -41,9 +41,9 @@ export async function begunTopics(parts: CoordinatorsParts, groupId: string): Pr
 export interface WriterParts {
   readonly world: World;
   readonly partition: SharePartition;
-  readonly write: (progress: SavedProgress) => Promise<Done>;
+  readonly write: (progress: SavedProgress) => Promise<StateAnswer<"write">>;
   /** A write is committed: keys may be free. */
-  readonly saved: () => void;
+  readonly saved: (answer: Crowding) => void;
   /** Somebody else has the state now. */
   readonly fenced: () => void;
   readonly isOver: () => boolean;
@@ -85,7 +85,7 @@ export class StateWriter {
     this.#underWay = null;
     if (outcome.ok) {
       partition.saved();
-      saved();
+      saved(outcome);
       return null;
     }
     this.#unsaved = progress;

@@ -30,6 +30,7 @@ import { KnownGroups } from "./known-groups.ts";
 import { leasedRecords, outside, readSettlement, refuseLease } from "./leases.ts";
 import type { LedParts } from "./led-share.ts";
 import { LedShares } from "./led-shares.ts";
+import { RecordRoom } from "./record-room.ts";
 import { acknowledge, releaseAll } from "./settling.ts";
 import { asking, returnsOfAll } from "./share-calls.ts";
 import type { Answer, AnyQuestion, Demand, Question } from "./share-calls.ts";
@@ -43,7 +44,8 @@ const lineMs = 1_000;
 /** Of one answer; one batch may come on top. */
 const answerBytesMax = limits.responseBytesMax / 2;
 
-export type ShareParts = BrokerParts & LedParts & { readonly groups: GroupVerbs };
+export type ShareParts = BrokerParts &
+  Omit<LedParts, "recordRoom"> & { readonly groups: GroupVerbs };
 
 type Waiting = Pick<LeaseRequest, "waitMs" | "signal" | "internal"> & {
   readonly hasGrown?: () => boolean;
@@ -55,6 +57,7 @@ type NumberedAck = Place & { readonly ack: Acknowledgement; readonly at: number 
 export class ShareService implements ShareVerbs {
   readonly #parts: ShareParts & AcquiringParts & offsets.OffsetsParts;
   readonly #led: LedShares;
+  readonly #recordRoom: RecordRoom;
   /** For the node's own waits. */
   readonly #ownRoom = new WaitRoom(Infinity);
   /** Leases that wait, and whether their topics have new partitions: then they begin again. */
@@ -72,7 +75,8 @@ export class ShareService implements ShareVerbs {
       reaches: (nodeId) => parts.cluster.reaches(nodeId),
       forget: (groupId, places) => this.forgetEverywhere({ groupId, what: "offsets", places }),
     };
-    this.#led = new LedShares(parts, waits.wake);
+    this.#recordRoom = new RecordRoom(parts.settings.stateBytesMax);
+    this.#led = new LedShares({ ...parts, recordRoom: this.#recordRoom }, waits.wake);
     this.#stopHearing = parts.controller.onChange((change) => {
       if (change.kind !== "topicChanged") return;
       const { topic, before } = change;
@@ -206,7 +210,7 @@ export class ShareService implements ShareVerbs {
   }
 
   warnings(): readonly string[] {
-    return this.#led.warnings();
+    return [...this.#led.warnings(), ...this.#recordRoom.warnings()];
   }
 
   close(): void {

@@ -1,0 +1,59 @@
+// Many groups that each keep records under way, on a node with little room for them.
+
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { must } from "../broker/harness.ts";
+import { Queue } from "./queue.ts";
+
+setDefaultTimeout(60_000);
+
+/** Its leaders have room for 8,192 records. */
+async function smallQueue() {
+  const queue = await Queue.of({ settings: { "coordinator.state.max.bytes": "1048576" } });
+  await queue.send(Array.from({ length: 3_000 }, String));
+  const lease = (groupId: string) => queue.lease({ groupId, maxRecords: 2_000, leaseMs: 600_000 });
+  const ack = async (groupId: string, records: readonly { readonly lease: string }[]) => {
+    const settlements = records.map((one) => ({ type: "ack", lease: one.lease }) as const);
+    const shares = await queue.broker.shares();
+    const { outcomes } = must(await queue.cluster.until(shares.settle({ groupId, settlements })));
+    expect(outcomes.filter(Boolean)).toEqual([]);
+  };
+  const warnings = () => queue.broker.warnings().join();
+  return { queue, lease, ack, warnings };
+}
+
+test("while a leader holds too many records, each queue goes on with a few", async () => {
+  const { lease, ack, warnings } = await smallQueue();
+  const held = [];
+  for (let group = 0; group < 7; group += 1) held.push(await lease(`g${group}`));
+  expect(held.map(({ length }) => length)).toEqual([2_000, 2_000, 2_000, 2_000, 2_000, 16, 16]);
+  expect(warnings()).toContain("raise coordinator.state.max.bytes");
+  await ack("g6", held[6]);
+  expect(await lease("g6")).toHaveLength(16);
+  await ack("g0", held[0]);
+  expect(warnings()).toBe("");
+  expect(await lease("g6")).toHaveLength(1_984);
+});
+
+test("what is done out of order counts at the coordinator, also after a restart", async () => {
+  const { queue, lease, ack, warnings } = await smallQueue();
+  const groups = Array.from({ length: 7 }, (_, at) => `g${at}`);
+  for (const groupId of groups) {
+    const odd = (await lease(groupId)).filter((_, at) => at % 2 === 1);
+    await ack(groupId, odd);
+  }
+  expect(await lease("g6")).toEqual([]);
+  expect(warnings()).toContain("raise coordinator.state.max.bytes");
+  // It has written nothing since there was room.
+  await queue.pass(20_000);
+  expect(await lease("g0")).toEqual([]);
+  await queue.restartAll();
+  const shares = await queue.broker.shares();
+  // A coordinator is loaded at its first use.
+  for (const groupId of groups) must(await queue.cluster.until(shares.progress(groupId)));
+  const again = await lease("g0");
+  expect(again).toHaveLength(1_000);
+  await ack("g0", again);
+  await ack("g1", await lease("g1"));
+  await queue.pass(20_000);
+  expect(await lease("g0")).toHaveLength(1_000);
+});
