@@ -2,6 +2,7 @@
 
 import { afterAll, expect, spyOn, test } from "bun:test";
 import { connect } from "node:http2";
+import { mediaTypes } from "../../edge/contract/names.ts";
 import { operations } from "../../edge/server/compat/s2/api.ts";
 import { frameOf, inputOfProto } from "../../edge/server/compat/s2/wire.ts";
 import { DoorMetrics } from "../../edge/server/metrics.ts";
@@ -10,6 +11,7 @@ import { S2 } from "../../src/s2/s2.ts";
 import { startCluster } from "../../src/testing/index.ts";
 import { systemWorld, withWallClock } from "../../src/world.ts";
 import { sparePort } from "../../src/testing/spare-port.ts";
+import { compressBatch, record } from "../records/samples.ts";
 import { startSecureNode } from "../security/secure-node.ts";
 
 const basin = "my-basin";
@@ -75,6 +77,22 @@ test.each(["s2s/proto", "text/event-stream"])(
     expect((await (next.mock.results[0].value as Promise<ReadBatch>)).records).toEqual([]);
   },
 );
+
+test("a session ends with an error at another door's record that no frame can hold", async () => {
+  await ask("POST /streams/huge/records", { records: [{ body: "hello" }] });
+  const authorization = `Bearer ${node.admin}`;
+  const huge = record({ value: new Uint8Array(2 ** 24 - 13), timestamp: Date.now() });
+  const written = await fetch(`${node.url}/v1/topics/s2.${basin}.huge/partitions/0/records`, {
+    method: "POST",
+    headers: { authorization, "content-type": mediaTypes.batches },
+    body: compressBatch([huge], "zstd").slice(),
+  });
+  expect(written.ok).toBe(true);
+  const answer = await fetch(`${node.url}/compat/s2/v1/streams/huge/records?seq_num=0&count=2`, {
+    headers: { authorization, "s2-basin": basin, "content-type": "s2s/proto" },
+  });
+  expect((await answer.text()).slice(0, 300)).toMatch(/hello.*"invalid".*Record 1 is too large/s);
+});
 
 test("writers at three nodes: one wins each sequence number, a fence holds at all, timestamps rise", async () => {
   await using cluster = await startCluster({ nodes: 3 });

@@ -13,7 +13,7 @@ import { waitInDebt } from "../../throttling.ts";
 import { numberOf, type Call } from "./call.ts";
 import { answerSession, formatOf, isProto, Lingering, streamOf } from "./stream-call.ts";
 import { protoType, sessionType } from "./stream-call.ts";
-import { batchAsJson, batchAsProto, frameOf, terminalFrameOf, type Format } from "./wire.ts";
+import { batchAsFrame, batchAsJson, batchAsProto, terminalFrameOf, type Format } from "./wire.ts";
 
 const unaryWaitMsMax = 60_000;
 /** S2 promises a sign of life within 15 s. */
@@ -139,8 +139,7 @@ async function* batchesOf({ http, reading, lingering, waitMs }: Read): AsyncGene
 }
 
 async function* framesOf(session: Read): AsyncGenerator<Uint8Array, void> {
-  for await (const batch of batchesOf(session))
-    yield emptying(batch, () => frameOf(batchAsProto(batch)));
+  for await (const batch of batchesOf(session)) yield emptying(batch, () => batchAsFrame(batch));
 }
 
 /** What `encode` gives. A generator keeps its last batch while it waits, and nobody counts that. */

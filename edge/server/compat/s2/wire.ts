@@ -156,6 +156,14 @@ function begin(
   return writer.tag(1, WireType.Varint).uint64(seq_num).tag(2, WireType.Varint).uint64(timestamp);
 }
 
+/** Throws where the frame's three bytes could not tell its length. Only another door writes a record so large, and it comes alone. */
+export function batchAsFrame(batch: ReadBatch): Uint8Array {
+  const message = batchAsProto(batch);
+  if (message.length + 1 < 2 ** 24) return frameOf(message);
+  const [{ seq_num }] = batch.records;
+  throw s2Error("invalid", `Record ${seq_num} is too large for a frame: read it without a session`);
+}
+
 export function frameOf(message: Uint8Array, flags = 0): Uint8Array {
   const length = message.length + 1;
   return Buffer.concat([Buffer.of(length >> 16, length >> 8, length, flags), message]);
