@@ -218,10 +218,11 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     const said = this.#token && this.#said;
     const maxBytes = this.#maxBytes;
     this.#maxBytes = pageBytesMin;
-    const failedCommits = this.#failedCommits;
+    let isOfCommit = true;
     try {
       const begun = this.#now;
       await this.#commitOutput();
+      isOfCommit = false;
       const answer = await this.#ask(
         "poll",
         { ...this.#wants, ...said, waitMs, maxBytes },
@@ -236,9 +237,9 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
       this.#records = (answer.records ?? []).map((record) => new GroupRecord(record));
       if (this.#records.length > 0) this.#beatIn(answer.heartbeatMs);
     } catch (thrown) {
-      if (!this.#life.signal.aborted) await this.#recover(thrown);
+      if (!this.#life.signal.aborted) await this.#recover(thrown, isOfCommit);
       // What a stopped poll had to say, the leave says again. Nothing makes up for a commit.
-      else if (this.#failedCommits > failedCommits) unlessFenced(thrown);
+      else if (isOfCommit) unlessFenced(thrown);
     }
   }
 
@@ -269,7 +270,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     this.#records = [];
   }
 
-  async #recover(thrown: unknown): Promise<void> {
+  async #recover(thrown: unknown, isOfCommit: boolean): Promise<void> {
     if (warnIfFenced(thrown)) return this.#takeAnew(undefined);
     if (!(thrown instanceof RivuletError)) throw thrown;
     // Its topics are not there yet, so all that they will hold is new.
@@ -277,19 +278,17 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     if (isAwaited && this.#idleIn <= 0) return this.stop();
     if (isAwaited && this.#wants.from === "latest") this.#wants.from = "earliest";
     // A deleted input fails one commit. To wait for a topic of the output would run the handler again and again.
-    const error = this.#failedCommits > 1 ? thrown : awaited(thrown);
-    const delayMs = this.#transport.delayAfter(error, {
+    const delayMs = this.#transport.delayAfter(this.#failedCommits > 1 ? thrown : awaited(thrown), {
       before: this.#failures++,
       repeatable: true,
     });
     if (delayMs === null) throw thrown;
-    if (this.#failedCommits) warnOfRepeat(thrown.message);
+    if (isOfCommit) warnOfRepeat(thrown.message);
     // It has failed for retryMsMax, and would look like a topic without records.
-    const isOutage = thrown.retryable && !this.#failedCommits;
-    if (isOutage) console.warn(`Rivulet: cannot poll: ${thrown.message}`);
+    else if (thrown.retryable) console.warn(`Rivulet: cannot poll: ${thrown.message}`);
     await pause(this.#transport.environment, delayMs, this.#life.signal).catch(() => undefined);
-    // It would end as idle, while records may wait; or never, if it has not joined.
-    if ((this.#token || isOutage) && this.#isAllDone && this.#idleIn <= 0) throw thrown;
+    // It would end as idle, while records may wait; or never, if it is no member. After a failed commit it joins anew first.
+    if (!isOfCommit && !isAwaited && this.#isAllDone && this.#idleIn <= 0) throw thrown;
   }
 
   /** Nothing of what came before counts any more. */

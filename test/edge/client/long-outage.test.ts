@@ -1,6 +1,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { Client } from "../../../edge/client/client.ts";
 import { defaultEnvironment } from "../../../edge/client/environment.ts";
+import { json, problem } from "./scripted-node.ts";
 
 const failureOf = (work: Promise<unknown>) => work.catch((error: unknown) => error);
 
@@ -46,4 +47,23 @@ test("a member that could never join rejects when its idleMs has ended, and lets
   const working = group.consume("t", () => undefined, { idleMs: 3_000, signal: stop.signal });
   expect(await failureOf(working)).toMatchObject({ code: "connection_failed" });
   expect(removed).toHaveBeenCalledTimes(added.mock.calls.length);
+});
+
+test.each([
+  ["connection_failed", true],
+  ["unknown_topic_or_partition", false],
+])("so does one whose commit failed and that cannot join anew: %s", async (code, isDown) => {
+  const stop = new AbortController();
+  using warn = spyOn(console, "warn").mockImplementation(() => {
+    if (warn.mock.calls.length > 5) stop.abort();
+  });
+  const records = [{ topic: "t", partition: 0, offset: 0, headers: [] }];
+  const answers = [json(200, { token: "t", heartbeatMs: 5_000, records })];
+  const refusal = { code, status: 404, retryable: false, sideEffects: "none" } as const;
+  const environment = outage();
+  const fetch = async () => answers.pop() ?? (isDown ? environment.fetch() : problem(refusal));
+  const group = new Client("http://one", { fetch }, environment).group("g");
+  const options = { exactlyOnce: true, idleMs: 0, signal: stop.signal } as const;
+  const working = group.consume("t", (_, output) => output.send("out", { value: "x" }), options);
+  expect(await failureOf(working)).toMatchObject({ code });
 });
