@@ -567,8 +567,8 @@ export class Host implements ReplicaHost {
         await nextTurn(this.#context.world);
       }
     }
-    // Best effort: what is not saved is replayed at the next start.
-    const unsaved = replicas.filter(({ states }) => states.unsaved);
+    // Best effort: what is not saved is replayed at the next start. Who was removed meanwhile has left the journal.
+    const unsaved = replicas.filter((one) => this.#replicas.has(one.number) && one.states.unsaved);
     await Promise.allSettled(unsaved.map(({ states }) => states.save()));
   }
 

@@ -362,3 +362,16 @@ test("a replica that was set aside and removed says so when it is to be loaded",
   await cluster.until(node.host.remove("g"));
   expect((await cluster.until(cluster.on(3).replica.load()))?.code).toBe("storage_damaged");
 });
+
+test("a host closes although a log is removed while it waits for another one's write", async () => {
+  const cluster = await TestCluster.of(1);
+  const [node] = cluster.nodes;
+  const replicas = ["g", "h"].map((id) => node.create(id, { incarnation: 1, voters: [node.id] }));
+  for (const replica of replicas) await cluster.until(replica.lead());
+  const enqueue = node.journal.enqueue.bind(node.journal);
+  const removal = Promise.withResolvers<void>();
+  node.journal.enqueue = (write) => removal.promise.then(() => enqueue(write));
+  replicas[1].propose(command(replicas[1], "a"), replicas[1].role.term);
+  removal.resolve(node.host.remove("g"));
+  await cluster.until(node.host.close());
+});
