@@ -25,13 +25,13 @@ test("while a leader holds too many records, each queue goes on with a few", asy
   const { lease, ack, warnings } = await smallQueue();
   const held = [];
   for (let group = 0; group < 7; group += 1) held.push(await lease(`g${group}`));
-  expect(held.map(({ length }) => length)).toEqual([2_000, 2_000, 2_000, 2_000, 2_000, 16, 16]);
+  expect(held.map(({ length }) => length)).toEqual([2_000, 2_000, 2_000, 2_000, 192, 16, 16]);
   expect(warnings()).toContain("raise coordinator.state.max.bytes");
   await ack("g6", held[6]);
   expect(await lease("g6")).toHaveLength(16);
   await ack("g0", held[0]);
   expect(warnings()).toBe("");
-  expect(await lease("g6")).toHaveLength(1_984);
+  expect(await lease("g6")).toHaveLength(1_968);
 });
 
 test("what is done out of order counts at the coordinator, also after a restart", async () => {
@@ -56,4 +56,21 @@ test("what is done out of order counts at the coordinator, also after a restart"
   await ack("g1", await lease("g1"));
   await queue.pass(20_000);
   expect(await lease("g0")).toHaveLength(1_000);
+});
+
+test("groups that lease at the same moment do not each find all of the room", async () => {
+  const { queue, lease } = await smallQueue();
+  const groups = Array.from({ length: 20 }, (_, at) => `g${at}`);
+  for (const groupId of groups) await queue.lease({ groupId, from: "latest" });
+  const waiting = groups.map((groupId) =>
+    queue.asking({ groupId, maxRecords: 2_000, waitMs: 60_000 }),
+  );
+  await queue.pass(1_000);
+  await queue.send(Array.from({ length: 2_000 }, String));
+  const counts = (await queue.cluster.until(Promise.all(waiting))).map(
+    (leased) => must(leased).records.length,
+  );
+  expect(Math.min(...counts)).toBe(16);
+  expect(counts.reduce((sum, count) => sum + count)).toBeLessThanOrEqual(8_192 + 20 * 16);
+  expect(await lease("late")).toHaveLength(16);
 });

@@ -221,9 +221,13 @@ export class LedShare {
     if (waiter !== null) this.#interested.add(waiter);
     const { world, large, recordRoom } = this.#parts;
     const save = () => (this.#isOver ? Promise.resolve(notLed) : this.#writer.save());
-    const taking = new Taking({ world, large, log: this.#whose.log, save }, this.#partition, {
+    const partition = this.#partition;
+    const taking = new Taking({ world, large, log: this.#whose.log, save }, partition, {
       ...demand,
-      slotsMax: recordRoom.slotsFor(this.#partition, demand),
+      // For each record anew: one write may wake every group, and each would find all of the room.
+      get slotsMax() {
+        return recordRoom.slotsFor(partition, demand);
+      },
     });
     const taken = await taking.run();
     if (!this.#isInUse()) return notLed;

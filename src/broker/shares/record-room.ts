@@ -50,6 +50,7 @@ export class RecordRoom {
   }
 
   slotsFor(partition: SharePartition, { slotsMax }: Pick<Wish, "slotsMax">): number {
+    this.count(partition);
     const isShort = this.#records >= this.#recordsMax || this.#known.get(partition)?.isCrowded;
     return isShort ? Math.min(slotsMax, fewRecords) : slotsMax;
   }
