@@ -61,6 +61,8 @@ interface MachineParts {
   readonly defaults: Pick<CleanupDefaults, "longestMs">;
   readonly passed: () => number;
   readonly stateRoom: NodeRoom;
+  /** For the queues' batches of state. */
+  readonly batchRoom: NodeRoom;
   readonly transactionMetrics: TransactionMetrics;
   readonly writeMarkers: CoordinatorParts<Transactions>["perform"];
 }
@@ -108,7 +110,8 @@ async function transactionCoordinator(parts: MachineParts): Promise<RecordMachin
 
 async function shareCoordinator(parts: MachineParts): Promise<RecordMachine> {
   const { shareStateMachine } = await import("../shares/state-machine.ts");
-  return new Coordinator({ ...parts, machine: shareStateMachine(parts.topics, parts.stateRoom) });
+  const machine = shareStateMachine(parts.topics, parts.stateRoom, parts.batchRoom);
+  return new Coordinator({ ...parts, machine });
 }
 
 export interface CoordinatorsParts {

@@ -183,8 +183,8 @@ export async function createBroker(
   const reachable = (other: number): boolean => access?.reachable(other) === true;
   const { levels } = needs.host;
   const defaults = new CleanupDefaults({ ...starting, controller, levels, reachable, settings });
-  const stateRoom = NodeRoom.of(settings.stateBytesMax);
-  const shared = { world, slabs, settings, defaults, stateRoom };
+  const newRoom = (): NodeRoom => NodeRoom.of(settings.stateBytesMax);
+  const shared = { world, slabs, settings, defaults, stateRoom: newRoom(), batchRoom: newRoom() };
   const recordMachine = (topic: string, closing: AbortSignal) =>
     recordMachineOf(topic, {
       ...shared,

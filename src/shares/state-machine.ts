@@ -105,6 +105,9 @@ export interface ShareStates {
   readonly memory: {
     readonly room: NodeRoom;
     readonly usage: Usage;
+    /** Batches are never refused, so they may pass any bound: in `room` they would leave nothing to groups and transactions. */
+    readonly batchRoom: NodeRoom;
+    readonly batchUsage: Usage;
     /** Topics that this node did not know at the last sweep. */
     missed: { readonly topicIds: ReadonlySet<string>; readonly isCaughtUp: () => boolean } | null;
   };
@@ -137,18 +140,28 @@ const part = 3 / 4;
 const sweepMs = 600_000;
 const done = { ok: true } as const;
 
-export function shareStateMachine(topics: Topics, room = new NodeRoom()): Machine<ShareStates> {
+export function shareStateMachine(
+  topics: Topics,
+  room = new NodeRoom(),
+  batchRoom = new NodeRoom(),
+): Machine<ShareStates> {
   return {
     encode: encodeRecord,
     decode: decodeRecord,
     apply,
     recordsOf: (_, state) => [{ type: "snapshot", ...state }],
     takeOver(at) {
-      const usage = new Usage(() => ({ groups: 0, bytes: bytesOfAll(at.states) }));
+      const usage = new Usage(() => ({ groups: 0, bytes: bytesOf([...at.states.keys()]) }));
+      const batchUsage = new Usage(() => ({ groups: 0, bytes: bytesOfAllBatches(at.states) }));
       room.enter(usage, at);
-      return { memory: { room, usage, missed: null }, deadlines: [["sweep", at.now + sweepMs]] };
+      batchRoom.enter(batchUsage, at);
+      const memory = { room, usage, batchRoom, batchUsage, missed: null };
+      return { memory, deadlines: [["sweep", at.now + sweepMs]] };
     },
-    resign: ({ usage }) => void room.usages.delete(usage),
+    resign({ usage, batchUsage }) {
+      room.usages.delete(usage);
+      batchRoom.usages.delete(batchUsage);
+    },
     decide(request, at, ticket) {
       const { records, answer } = decide(request, at);
       // A deposed leader finds nothing to delete where the group has begun at its successor.
@@ -259,9 +272,9 @@ function write(request: StateRequest<"write">, at: At): Outcome {
 
 /** Counts what a state has gained or lost. */
 function crowding(bytes: number, at: At): Crowding {
-  const { room, usage } = at.memory;
-  usage.bytes += bytes;
-  return room.lends(usage, { bytes: 0, part }, at) ? {} : { isCrowded: true };
+  const { batchRoom, batchUsage } = at.memory;
+  batchUsage.bytes += bytes;
+  return batchRoom.lends(batchUsage, { bytes: 0, part }, at) ? {} : { isCrowded: true };
 }
 
 function set(groupId: string, offsets: readonly StartOffset[], at: At): Outcome {
@@ -298,10 +311,8 @@ const bytesOfBatches = ({ stateBatches }: SavedProgress): number =>
     0,
   );
 
-function bytesOfAll(states: ReadStates<ShareState>): number {
-  const names = [...states.keys()];
-  return names.reduce((sum, name) => sum + bytesOfBatches(states.get(name)!.value), bytesOf(names));
-}
+const bytesOfAllBatches = (states: ReadStates<ShareState>): number =>
+  [...states.keys()].reduce((sum, name) => sum + bytesOfBatches(states.get(name)!.value), 0);
 
 /** A node may not know a new topic yet. One that the last sweep missed, and that catching up has not brought, was deleted. */
 function sweep({ states, memory, now }: At, topics: Topics): Decision<ShareStates> {

@@ -1,6 +1,7 @@
 // Many groups that each keep records under way, on a node with little room for them.
 
 import { expect, setDefaultTimeout, test } from "bun:test";
+import { noUuid } from "../../src/schema/field.ts";
 import { must } from "../broker/harness.ts";
 import { Queue } from "./queue.ts";
 
@@ -73,4 +74,26 @@ test("groups that lease at the same moment do not each find all of the room", as
   expect(Math.min(...counts)).toBe(16);
   expect(counts.reduce((sum, count) => sum + count)).toBeLessThanOrEqual(8_192 + 20 * 16);
   expect(await lease("late")).toHaveLength(16);
+});
+
+test("what queues write beyond their room takes none from groups and new queues", async () => {
+  const { queue, lease, ack, warnings } = await smallQueue();
+  for (const groupId of ["g0", "g1", "g2", "g3", "g4"]) {
+    const odd = (await lease(groupId)).filter((_, at) => at % 2 === 1);
+    await ack(groupId, odd);
+  }
+  // Each lease that runs out is written down.
+  await queue.pass(601_000);
+  expect(warnings()).toContain("raise coordinator.state.max.bytes");
+  const partitions = [{ partition: 0, offset: 1, leaderEpoch: -1, metadata: "" }];
+  const topics = [{ topic: "t", topicId: noUuid, partitions }];
+  const who = { memberId: "", generation: -1, instanceId: null, knowsEpochs: true };
+  for (let at = 0; at < 400; at += 1) {
+    const commit = { kind: "commitOffsets", groupId: `plain${at}`, ...who, topics } as const;
+    const done = await queue.cluster.until(queue.broker.groups.ask(commit, { where: "anywhere" }));
+    expect(must(done).topics[0].partitions).toEqual([{ partition: 0, code: null }]);
+  }
+  const shares = await queue.broker.shares();
+  for (let at = 0; at < 50; at += 1)
+    must(await queue.cluster.until(shares.begin({ groupId: `new${at}`, topics: ["t"] })));
 });
