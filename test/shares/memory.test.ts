@@ -97,3 +97,16 @@ test("what queues write beyond their room takes none from groups and new queues"
   for (let at = 0; at < 50; at += 1)
     must(await queue.cluster.until(shares.begin({ groupId: `new${at}`, topics: ["t"] })));
 });
+
+test("while memory is short, records within their room keep no queue from opening", async () => {
+  const queue = await Queue.of();
+  let shortage = 0;
+  Object.assign(queue.cluster.world, { memoryShortage: () => shortage });
+  await queue.restartAll();
+  await queue.send(Array.from({ length: 2_000 }, () => "key:"));
+  // Each has 2,000 under way behind its one lease.
+  for (let at = 0; at < 263; at += 1)
+    await queue.lease({ groupId: `g${at}`, order: "key", leaseMs: 600_000 });
+  shortage = 1;
+  expect(await queue.lease()).toHaveLength(16);
+});

@@ -24,7 +24,7 @@ import {
 
 /** Open at one node, some kilobytes each at rest. While memory is short none is opened beyond a quarter of it. */
 const sharesMax = 100_000;
-/** So many records under way take as much. A state of a few bytes may open with thousands. */
+/** So many records beyond their room take as much. A state of a few bytes may open with thousands. */
 const recordsPerShare = 20;
 /** What nobody has used for so long goes, ms. */
 const idleMs = 300_000;
@@ -190,7 +190,7 @@ export class LedShares {
     if (known !== undefined) return known.share ?? (await known.opening);
     if (log === null || "ok" in log) return log ?? notLed;
     const max = cacheLimit(this.#parts.world, sharesMax)();
-    if (this.#entries.size + this.#parts.recordRoom.records / recordsPerShare >= max)
+    if (this.#entries.size + this.#parts.recordRoom.excess / recordsPerShare >= max)
       return refuse(
         "overloaded",
         `This node leads its ${max} partitions of share groups, or as much in records under way`,

@@ -22,8 +22,9 @@ export class RecordRoom {
     this.#recordsMax = stateBytesMax / recordBytes;
   }
 
-  get records(): number {
-    return this.#records;
+  /** Records for which there is no room. */
+  get excess(): number {
+    return Math.max(0, this.#records - this.#recordsMax);
   }
 
   enter(partition: SharePartition, { isCrowded = false }: Crowding): void {
