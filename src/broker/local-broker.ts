@@ -269,6 +269,8 @@ export class LocalBroker implements Broker {
     const { shutdown, producing, room, retention, logs, rebalancers } = this.#parts;
     const { readModel, host, journal } = this.#parts;
     shutdown.close();
+    // What is waited for below may wait for room itself, on a lone node without a limit.
+    journal.stopWaitingForRoom();
     room.close();
     this.#registry.close();
     this.#shares.close();

@@ -430,6 +430,8 @@ export interface Journal {
   readonly flushes?: Durations;
   /** Counters and gauges by name, for /metrics. Cost: O(1). */
   metrics(): Readonly<Record<string, number>>;
+  /** From now on a full disk rejects the writes that would wait for room, and those that do. */
+  stopWaitingForRoom(): void;
   /** Drains the queue and closes. Idempotent. */
   close(): Promise<void>;
 }

@@ -508,6 +508,10 @@ class OpenJournal implements Journal {
     };
   }
 
+  stopWaitingForRoom(): void {
+    this.#writer.stopWaitingForRoom();
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -516,7 +520,7 @@ class OpenJournal implements Journal {
   async #close(): Promise<void> {
     this.#space.close();
     this.#stateFiles.close();
-    this.#writer.stopWaitingForRoom();
+    this.stopWaitingForRoom();
     await this.#compactor.close();
     await this.#writer.close();
     this.#cache.clear(this.#table.logs.values());

@@ -315,6 +315,8 @@ export class ArrayJournal implements Journal {
     return this.counters;
   }
 
+  stopWaitingForRoom(): void {}
+
   async close(): Promise<void> {}
 
   #flush(): void {

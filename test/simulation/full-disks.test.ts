@@ -2,6 +2,8 @@
 
 import { expect, test } from "bun:test";
 
+import type { LocalBroker } from "../../src/broker/local-broker.ts";
+import { batchOf } from "../broker/batches.ts";
 import { formed } from "./controller/formed.ts";
 import { Site } from "./controller/site.ts";
 import { demand } from "./controller/upkeep.ts";
@@ -20,3 +22,32 @@ test("a node names the full disks that keep the controller without a leader, and
   demand(site, "it is ready", () => broker!.status().ready);
   expect(site.await(broker!.topics.delete("t"))).toMatchObject({ ok: true });
 }, 60_000);
+
+test.each<[string, (broker: LocalBroker) => Promise<unknown>]>([
+  ["a round of retention", (broker) => broker.runRetention()],
+  ["a fence", ({ records }) => records.setFence("t", 0, { token: "mine" })],
+])(
+  "a lone node stops although %s waits for room",
+  (_, begin) => {
+    using site = new Site(1);
+    site.configure = (options) => ({ ...options, peer: null, network: undefined });
+    const node = site.add();
+    demand(site, "it serves", () => node.broker !== null);
+    const broker = node.broker!;
+    for (const name of ["t", "gone"]) site.await(broker.topics.create({ name }));
+    // The next round tells the controller that this one is dropped.
+    site.await(broker.topics.delete("gone"));
+    site.run(1_000);
+    node.leaveRoom(0);
+    // The write that finds the disk full is refused; those behind it wait.
+    const appends = [{ topic: "t", partition: 0, batch: batchOf("a") }];
+    site.await(broker.records.produce({ acks: "all", timeoutMs: 1_000, trusted: false, appends }));
+    expect(broker.internals.journal.health().isStopped).toBe(true);
+    const waiting = begin(broker).then(() => "ended");
+    expect(site.await(Promise.race([waiting, site.time.sleep(1_000).then(() => "waits")]))).toBe(
+      "waits",
+    );
+    expect(site.await(broker.close().then(() => "closed"))).toBe("closed");
+  },
+  60_000,
+);
