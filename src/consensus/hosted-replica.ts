@@ -279,8 +279,7 @@ export class HostedReplica implements Replica, LivenessListener {
     if (node === null) {
       this.#context.counters.messagesIgnored += 1;
       releaseBatches(message.entries);
-      if (asksForVote(message) && this.#driver.startWanted)
-        this.#driver.inTurn(() => this.#driver.step(message));
+      if (asksForVote(message)) this.#driver.inTurn(() => this.#driver.step(message));
       return;
     }
     const accused = accusation(node, message);

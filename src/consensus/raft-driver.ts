@@ -191,8 +191,9 @@ export class RaftDriver {
     this.guarded(() => node.step(message));
   }
 
-  /** To be told outside of the core's own calls. */
+  /** To be told outside of the core's own calls. Dropped where no core is to come: the replica would stay busy. */
   inTurn(tell: (node: RawNode<Payload>) => void): void {
+    if (this.#run === null && !this.startWanted) return;
     this.#later.push(tell);
     this.#parts.changed();
   }

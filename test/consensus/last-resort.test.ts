@@ -2,6 +2,7 @@
 
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 
+import { Fault } from "../../src/errors.ts";
 import { stateCopyPrefix } from "../../src/journal/disk.ts";
 import { logIndex } from "../../src/quantities.ts";
 import { record, TestCluster } from "./cluster.ts";
@@ -290,4 +291,32 @@ test("two that are damaged mend each other past a deposed leader that has other 
   for (const node of cluster.nodes) await node.start();
   cluster.wake();
   await cluster.heard(["a", "b", "c", "d", "e"], [await cluster.leader("g", 120_000)]);
+});
+
+test("one that ends during its last resort does not hold up a stop", async () => {
+  const cluster = await TestCluster.of(3);
+  const node = cluster.node(1);
+  cluster.group("g");
+  cluster.wake();
+  await write(cluster, "a");
+  // Only after a change of members are the voters asked.
+  const members = {
+    voters: cluster.nodes.map(({ id }) => id),
+    learners: [{ nodeId: 4, incarnation: 2 }],
+  };
+  await cluster.until(cluster.on((await cluster.leader()).nodeId).replica.changeMembers(members));
+  await write(cluster, "b");
+  for (const one of cluster.nodes) one.crash();
+  for (const one of [node, cluster.node(2)]) {
+    expect(one.store.flip(one.store.entries()[1])).toBe(true);
+    await one.start();
+  }
+  const { promise, reject } = Promise.withResolvers<void>();
+  const mend = spyOn(node.journal.copies, "mend").mockReturnValue(promise);
+  cluster.wake();
+  await cluster.eventually("the attempt", () => mend.mock.calls.length > 0, 60_000);
+  await cluster.until(node.host.setAside("g", { index: 2, why: "has outlived its log" }));
+  reject(new Fault("storage_damaged", "no peer gives it"));
+  await cluster.world.run(100);
+  expect(node.host.replica("g")!.idle).toBe(true);
 });
