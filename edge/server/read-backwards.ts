@@ -110,7 +110,9 @@ async function merge(
     const { newest, position, hasBegun } = reader;
     heldBytes -= reader.heldBytes;
     if (newest === undefined) {
-      if (hasMoved && scannedBytes >= limits.scannedBytesMax) break;
+      // Each letter typed into a filter leaves a search behind. Its caller may have closed only its sending side, and gets a page.
+      const isLeft = request.filter !== null && call.context.request.signal.aborted;
+      if (hasMoved && scannedBytes >= (isLeft ? fetchBytesMin : limits.scannedBytesMax)) break;
       const read = await readWindow(call, request, reader);
       if (typeof read !== "number") return read;
       if (hasBegun) scannedBytes += Math.max(read, fetchBytesMin);

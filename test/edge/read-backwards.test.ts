@@ -119,6 +119,18 @@ test("a long search comes in pages that say how far it is", async () => {
   expect(pages.flatMap(numbersOf)).toEqual([0]);
 }, 60_000);
 
+test("a search ends early, with its cursor, when its caller has left", async () => {
+  const hay = Array.from({ length: 40 }, () => [{ value: "hay" }]);
+  const path = await topicOf([[{ value: "needle" }], ...hay]);
+  const leaving = new AbortController();
+  meanwhile = async () => leaving.abort();
+  const search = `GET ${path}/records?last=1&where=needle&before=`;
+  const answer = await node.send(`${search}latest`, { signal: leaving.signal });
+  const page = (await answer.json()) as Json;
+  expect(page).toMatchObject({ records: [], more: true });
+  expect(numbersOf((await node.ask(search + page.cursor)).json)).toEqual([0]);
+});
+
 test("a filter sees the first MiB of a value", async () => {
   const path = await topicOf([[{ value: `first${"€".repeat(400_000)}last` }]]);
   expect((await pagesOf(path, "where=first+-last")).flatMap(numbersOf)).toEqual([0]);
