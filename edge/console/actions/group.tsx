@@ -10,7 +10,7 @@ import { ActionDialog } from "../parts/action-dialog.tsx";
 import { PartitionField, Field } from "../parts/form.tsx";
 import { pageRows, Pending, Table, type Column } from "../parts/layout.tsx";
 import { PartitionDot } from "../parts/marks.tsx";
-import { useAnswer, type Answer } from "../polling.ts";
+import { pause, useAnswer, type Answer } from "../polling.ts";
 import { send, v1, type Problem } from "../request.ts";
 import { sum } from "../series.ts";
 import type { Group, List, Topic } from "../shapes.ts";
@@ -123,14 +123,17 @@ function useDryRun(path: string, move: object | null, version: number): Answer<L
   const [held, hold] = useState<(Answer<List<Move>> & { readonly key: string }) | null>(null);
   useEffect(() => {
     const leaving = new AbortController();
-    if (move !== null)
-      send<List<Move>>(
-        { method: "PATCH", path, body: { ...move, dryRun: true } },
-        leaving.signal,
-      ).then(
+    const request = { method: "PATCH", path, body: { ...move, dryRun: true } } as const;
+    const ask = (): Promise<void> =>
+      send<List<Move>>(request, leaving.signal).then(
         (value) => hold({ key, value, problem: null }),
-        (problem: Problem) => leaving.signal.aborted || hold({ key, value: null, problem }),
+        (problem: Problem) => {
+          if (leaving.signal.aborted) return;
+          hold({ key, value: null, problem });
+          if (problem.retryable) void pause(1_000).then(ask);
+        },
       );
+    if (move !== null) void ask();
     return () => leaving.abort();
   }, [key]);
   return held?.key === key ? held : { value: null, problem: null };

@@ -282,3 +282,13 @@ test("a quota's user may be written as a principal, and a change leaves other li
   await tab.sees("dialog", []);
   expect(await ask<object>(broker, "GET /v1/quotas")).toEqual({ items: [quota] });
 });
+
+test("a move's preview that got no answer is asked for again", async () => {
+  await using broker = await startBroker();
+  await ask(broker, "POST /v1/topics/t/records", { records: [{ value: "a" }] });
+  await ask(broker, "PATCH /v1/groups/g/offsets", { topic: "t", to: "latest" });
+  await using tab = await visit(broker, "groups/g");
+  await tab.page.route("**/g/offsets", (route) => route.abort(), { times: 1 });
+  await tab.click("Move offsets");
+  await tab.sees(".effect", "g will read 1 record again.");
+});
