@@ -98,7 +98,7 @@ async function keyFor(path: string, signal: AbortSignal): Promise<string> {
 
 function registryProblem(status: number, json: { error_code: number; message: string }): Problem {
   const retryable = status >= 500;
-  const detail = reasonsIn(json.message).join(". ");
+  const detail = reasonsIn(json.message).join(". ").replaceAll(":\n", ": ").replaceAll("\n", "; ");
   return new Problem({
     code: String(json.error_code),
     detail,

@@ -13,7 +13,7 @@ test("a connector is refused, created, fails, is mended, paused and deleted", as
   await tab.enter({ Class: "counter (source)", name: "count", "More settings": "until=x" });
   await tab.enter({ topic: "numbers" });
   await tab.click("Create connector");
-  await tab.sees("dialog .problem", "until must be a whole number");
+  await tab.sees("dialog .problem", "error(s): until must be a whole number");
   await tab.isAccessible("connector-create");
   await tab.enter({ "More settings": "trouble=throw\npin=12345" });
   await tab.click("Create connector");
