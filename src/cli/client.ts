@@ -3,7 +3,7 @@
 // Promise: a refusal or an unreachable node becomes a Failure in words that name what to do; an answer's JSON is
 // checked only as far as the commands use it.
 
-import { neverConnected, reasonOf } from "../../edge/client/attempt.ts";
+import { isUntrusted, neverConnected, reasonOf } from "../../edge/client/attempt.ts";
 import { connect, RivuletError, type Client as Nodes } from "../../edge/client/client.ts";
 import { defaultEnvironment, type Fetch } from "../../edge/client/environment.ts";
 import { Fault } from "../errors.ts";
@@ -92,7 +92,8 @@ export class Client {
       return await this.#nodes.fetch(path, { method, signal, headers, body: text });
     } catch (fault) {
       const failure = unreachable(this.#base, fault);
-      if (method !== "GET" && fault instanceof RivuletError && fault.sideEffects === "unknown")
+      const isInDoubt = fault instanceof RivuletError && fault.sideEffects === "unknown";
+      if (method !== "GET" && isInDoubt && !isUntrusted(fault))
         failure.message += "\nThe request may have taken effect: look before you repeat it";
       throw failure;
     }

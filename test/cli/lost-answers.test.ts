@@ -26,6 +26,7 @@ test.each([
 test.each([
   ["DELETE", "ECONNRESET", true],
   ["DELETE", "ECONNREFUSED", false],
+  ["DELETE", "unable to verify the first certificate", false],
   ["GET", "ECONNRESET", false],
 ] as const)("%s that meets %s may have taken effect: %p", async (method, code, isInDoubt) => {
   const fetch = () => Promise.reject(Object.assign(new Error(code), { code }));
