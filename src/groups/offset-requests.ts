@@ -234,12 +234,17 @@ function consumerRefusalOf(group: ConsumerState, request: Commit): Refusal | nul
       "Members of consumer groups commit with version 9 or later",
     );
   const { memberEpoch } = member.current;
-  if (generation === memberEpoch) return null;
+  // A fetch loop gives up a topic within its epoch, and its earlier tokens still name that. Kafka's clients may commit anything.
+  const isByToken = request.transaction !== undefined && member.metadata.skipsInternalTopics;
+  if (generation === memberEpoch && !isByToken) return null;
   const has = heldSince(member, generation);
   const isOwn = ({ topicId, partitions }: OfTopic<PartitionOffset>): boolean =>
     partitions.every(({ partition }) => has(topicId, partition));
-  if (generation < memberEpoch && topics.every(isOwn)) return null;
-  const detail = `Member ${memberId} of group ${groupId} is in epoch ${memberEpoch}, got ${generation}`;
+  if (generation <= memberEpoch && topics.every(isOwn)) return null;
+  const detail =
+    generation === memberEpoch
+      ? `Member ${memberId} of group ${groupId} has given up one of these partitions`
+      : `Member ${memberId} of group ${groupId} is in epoch ${memberEpoch}, got ${generation}`;
   return refuse(isClassic || !knowsEpochs ? "illegal_generation" : "stale_member_epoch", detail);
 }
 

@@ -219,3 +219,22 @@ test("configs that were set and cannot be read back are not said to be unchanged
   );
   expect(await ask(2, setConfig("earliest"))).toMatchObject({ sideEffects: "unknown" });
 });
+
+test("a token commits nothing of a topic that a late poll has given up within its epoch", async () => {
+  const { cluster, world, ask } = await open();
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "other" })));
+  const poll = (body: object) => ask(1, ["POST /groups/g/poll", body]);
+  const copy = ({ token, records }: Json) => {
+    const copies = records.map(({ value }) => ({ topic: "other", value }));
+    return ask(1, ["POST /transactions", { records: copies, offsets: { group: "g", token } }]);
+  };
+  const first = await poll({ topics: ["t", "other"] });
+  const { token } = await poll({ topics: ["t"] });
+  // The group assigns at most once a second: until then there is no new epoch.
+  await poll({ token: first.token, topics: ["other"], done: false });
+  await world.run(1_000);
+  const second = await poll({ token });
+  expect(second.records).toEqual(first.records);
+  expect((await copy(second)).receipts).toHaveLength(3);
+  expect(await copy(first)).toMatchObject({ code: "fenced_member_epoch", sideEffects: "none" });
+});
