@@ -4,7 +4,7 @@
 // rebalance. Left to others: log, clock and deadlines (src/coordinator), who may ask (the doors).
 
 import type { Decision, Machine, Moment, Ticket } from "../coordinator/machine.ts";
-import { refuse } from "../errors.ts";
+import { doubted, refuse } from "../errors.ts";
 import { RecencyMap } from "../recency-map.ts";
 import { deleteGroup, deleteOffsets, describeGroup, listGroups } from "./administration.ts";
 import { countUsage, nameFault, noPlaceFor } from "./bounds.ts";
@@ -325,7 +325,7 @@ function poll(turn: Turn, request: RequestOf<"poll">): AnswerOf<"poll"> {
   // Kafka's code for a group that cannot be converted would tell a fetch loop to join again, for ever.
   if (!alive.ok && alive.code === "group_id_not_found")
     return refuse("inconsistent_group_protocol", alive.detail);
-  if (!alive.ok) return alive;
+  if (!alive.ok) return done.length > 0 ? doubted(alive) : alive;
   const owned = consumerState(turn, groupId)?.members.get(memberId)?.current.assignedPartitions;
   const assignment = (owned ?? []).map((one) => {
     return { topicId: one.topicId, partitions: one.partitions, since: epochsOf(one) };

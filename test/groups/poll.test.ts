@@ -76,6 +76,15 @@ describe("poll", () => {
     expect(club.offsets()).toEqual({ 0: 9 });
   });
 
+  test("that is refused for what it wants does not deny what it has committed", () => {
+    const club = new Club({ orders: 2 });
+    const poll = { memberId: "a", memberEpoch: joins(club, "a").memberEpoch, pattern: "(" };
+    expect(club.ask("poll", poll).answer).toMatchObject({ sideEffects: "none" });
+    const { answer } = club.ask("poll", { ...poll, done: done({ 0: 5 }) });
+    expect(club.offsets()).toEqual({ 0: 5 });
+    expect(answer).toMatchObject({ code: "invalid_regular_expression", sideEffects: "unknown" });
+  });
+
   test("is fenced when the member is gone, or when another has what it did", () => {
     const club = new Club({ orders: 2 });
     const { memberEpoch } = joins(club, "a");
