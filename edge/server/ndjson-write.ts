@@ -58,7 +58,7 @@ export interface LinePlan {
   readonly acks: Acks;
   readonly receipts: "each" | "summary";
   /** Of the first batch; those that follow go on behind it. */
-  readonly conditions: Conditions | null;
+  readonly conditions: Conditions | undefined;
   readonly producer: BatchProducer | undefined;
   /** What a line becomes; left out: it holds a record as JSON. */
   readonly parse?: ParseLine;
@@ -120,7 +120,7 @@ class LineWriter {
   #count = 0;
   /** Of them, those that retention takes at once. */
   #expired = 0;
-  #conditions: Conditions | null;
+  #conditions: Conditions | undefined;
   #producer: BatchProducer | undefined;
   #cancelled = false;
   /** The backlog was full before the end of the body. */
@@ -346,13 +346,11 @@ class LineWriter {
     const { slabs, steps, options } = this.#call.services;
     const { address } = this.#call.context.request;
     const conditions = this.#conditions;
-    const built = this.#producer === undefined ? {} : { producer: this.#producer };
     const appends = placed.appends.map(({ partition, records }): PartitionAppend => {
       const batch = slabs.allocate(batchBytes(records));
-      buildBatch(batch.bytes, records, built);
+      buildBatch(batch.bytes, records, { producer: this.#producer });
       this.#call.charge("producer_byte_rate", batch.bytes.length);
-      const append = { topic: view.name, topicId: view.topicId, partition, batch };
-      return conditions === null ? append : { ...append, conditions };
+      return { topic: view.name, topicId: view.topicId, partition, batch, conditions };
     });
     try {
       const outcomes = await steps.overPartitions(address, appends, (some) =>

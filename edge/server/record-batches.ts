@@ -49,12 +49,9 @@ import { tellHistoryAge } from "./whole-topic.ts";
 /** What the write's headers and query ask for, whatever its body is. */
 export interface BatchesPlan {
   readonly acks: ProduceRequest["acks"];
-  readonly conditions: PartitionAppend["conditions"] | null;
+  readonly conditions: PartitionAppend["conditions"];
   /** Of a body that is one batch. */
-  readonly idempotency: (
-    view: TopicView,
-    body: Uint8Array,
-  ) => ProduceRequest["idempotency"] | undefined;
+  readonly idempotency: (view: TopicView, body: Uint8Array) => ProduceRequest["idempotency"];
 }
 
 export async function writeBatches(call: RouteContext, plan: BatchesPlan): Promise<HttpAnswer> {
@@ -68,8 +65,7 @@ export async function writeBatches(call: RouteContext, plan: BatchesPlan): Promi
   if ("ok" in batches) return call.refuse(batches);
   if (batches.length > 1 && call.context.headers[headerNames.idempotencyKey] !== undefined)
     return call.refuse(severalUnderOneKey(batches.length));
-  const found = topicForWrite(call);
-  const view = found instanceof Promise ? await found : found;
+  const view = await topicForWrite(call);
   if ("ok" in view) return call.refuse(view);
   const appends = batches.map((_, at) => appendOf(call, { view, body, batches, at, plan }));
   const write = plan.conditions?.expectedOffset === undefined ? produce : produceInTurn;
@@ -160,8 +156,7 @@ function appendOf(
     batch: slice,
   };
   const { conditions } = plan;
-  if (conditions === null || conditions === undefined) return append;
-  if (conditions.expectedOffset === undefined) return { ...append, conditions };
+  if (conditions?.expectedOffset === undefined) return { ...append, conditions };
   const before = countOf(batches.slice(0, at));
   const expectedOffset = conditions.expectedOffset + before;
   return { ...append, conditions: { ...conditions, expectedOffset } };

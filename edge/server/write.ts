@@ -348,10 +348,10 @@ export function planOf(call: WriteCall): LinePlan {
   };
 }
 
-function conditionsOf({ header }: WriteCall): Conditions | null {
+function conditionsOf({ header }: WriteCall): Conditions | undefined {
   const expectedOffset = header[headerNames.expectedOffset];
   const fence = header[headerNames.fence];
-  if (expectedOffset === undefined && fence === undefined) return null;
+  if (expectedOffset === undefined && fence === undefined) return undefined;
   return {
     ...(expectedOffset === undefined ? {} : { expectedOffset }),
     ...(fence === undefined ? {} : { fence }),
@@ -429,12 +429,10 @@ function buildAppends(
     return refuse("message_too_large", detail, { members: { partition } });
   }
   const { conditions, producer } = planOf(call);
-  const options = producer === undefined ? {} : { producer };
   return placed.appends.map(({ partition, records }, at) => {
     const batch = call.services.slabs.allocate(sizes[at]);
-    buildBatch(batch.bytes, records, options);
-    const append = { topic: view.name, topicId: view.topicId, partition, batch };
-    return conditions === null ? append : { ...append, conditions };
+    buildBatch(batch.bytes, records, { producer });
+    return { topic: view.name, topicId: view.topicId, partition, batch, conditions };
   });
 }
 
