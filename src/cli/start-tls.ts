@@ -188,7 +188,9 @@ export function namesOf(options: Options): readonly string[] {
   const names = all.map((name) => name.toLowerCase().replace(/^\[(.*)\]$/, "$1"));
   // A certificate's names are ASCII. An empty one, as behind a last comma, makes hasNames() throw.
   const ascii = names.map((name) => (/\P{ASCII}/u.test(name) ? domainToASCII(name) : name));
-  return [...new Set(ascii)].filter((name) => name !== "" && !isWildcard(name));
+  // Java and librdkafka drop a last dot before they compare; other clients keep it.
+  const spellings = ascii.flatMap((name) => [name, name.replace(/\.$/, "")]);
+  return [...new Set(spellings)].filter((name) => name !== "" && !isWildcard(name));
 }
 
 /** Those that another machine may reach, IPv4 first. */

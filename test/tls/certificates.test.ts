@@ -236,3 +236,12 @@ test("a certificate names the host of every port, and nothing that clients canno
     "xn--bcher-kva.example 127.0.0.1 r s localhost ::1",
   );
 });
+
+// confluent-kafka-python #1610
+test("a certificate names a host that ends in a dot also without it", () => {
+  const env = { RIVULET_KAFKA_ADVERTISE: "broker.svc.local.:9092" };
+  const read = readOptions(["kafkaAdvertise"], { env, flags: [], file: [] });
+  expect(read.ok && namesOf(read.options)).toEqual(
+    expect.arrayContaining(["broker.svc.local.", "broker.svc.local"]),
+  );
+});
