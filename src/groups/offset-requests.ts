@@ -234,8 +234,9 @@ function consumerRefusalOf(group: ConsumerState, request: Commit): Refusal | nul
       "Members of consumer groups commit with version 9 or later",
     );
   const { memberEpoch } = member.current;
-  // A fetch loop gives up a topic within its epoch, and its earlier tokens still name that. Kafka's clients may commit anything.
-  const isByToken = request.transaction !== undefined && member.metadata.skipsInternalTopics;
+  // A fetch loop gives up a topic within its epoch, and its earlier tokens still name that. Kafka's clients may commit anything,
+  // and so may a REST proxy's instances: they poll too, but give each commit its order.
+  const isByToken = member.metadata.skipsInternalTopics && request.order === undefined;
   if (generation === memberEpoch && !isByToken) return null;
   const has = heldSince(member, generation);
   const isOwn = ({ topicId, partitions }: OfTopic<PartitionOffset>): boolean =>

@@ -35,10 +35,8 @@ async function open() {
 
 const offsets = "/groups/g/offsets";
 const configs = "/groups/g/configs";
-const setOffset = (offset: number): Asked => [
-  `POST ${offsets}`,
-  { offsets: [{ topic: "t", partition: 0, offset }] },
-];
+const upTo = (offset: number) => [{ topic: "t", partition: 0, offset }];
+const setOffset = (offset: number): Asked => [`POST ${offsets}`, { offsets: upTo(offset) }];
 const setConfig = (to: string): Asked => [`PATCH ${configs}`, { "share.auto.offset.reset": to }];
 
 test.each<[string, string, Asked, Asked]>([
@@ -237,4 +235,22 @@ test("a token commits nothing of a topic that a late poll has given up within it
   expect(second.records).toEqual(first.records);
   expect((await copy(second)).receipts).toHaveLength(3);
   expect(await copy(first)).toMatchObject({ code: "fenced_member_epoch", sideEffects: "none" });
+});
+
+test.each<[string, (token: Json["token"]) => Asked]>([
+  ["a commit", (token) => [`POST ${offsets}`, { token, offsets: upTo(1) }]],
+  ["a poll", (token) => ["POST /groups/g/poll", { token, done: upTo(1) }]],
+  ["a heartbeat", (token) => ["POST /groups/g/heartbeat", { token, done: upTo(1) }]],
+  ["a leave", (token) => ["POST /groups/g/leave", { token, done: upTo(1) }]],
+])("%s by the token of a topic that was given up undoes no later commit", async (_, late) => {
+  const { cluster, world, ask } = await open();
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "other" })));
+  const poll = (body: object) => ask(1, ["POST /groups/g/poll", body]);
+  const first = await poll({ topics: ["t", "other"] });
+  const { token } = await poll({ topics: ["t"] });
+  await poll({ token: first.token, topics: ["other"], done: false });
+  await world.run(1_000);
+  await poll({ token: (await poll({ token })).token });
+  await ask(1, late(first.token));
+  expect(await ask(1, [`GET ${offsets}?topic=t`])).toMatchObject({ items: [{ offset: 3 }] });
 });

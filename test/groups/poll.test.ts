@@ -76,6 +76,15 @@ describe("poll", () => {
     expect(club.offsets()).toEqual({ 0: 9 });
   });
 
+  test("leaves a member no plain commit of what it lacks, unless it is a REST proxy's", () => {
+    const club = new Club({ orders: 2, other: 1 });
+    const { memberEpoch } = club.now("poll", { memberId: "a", memberEpoch: 0, topics: ["other"] });
+    const commit = { memberId: "a", generation: memberEpoch, topics: done({ 0: 5 }) };
+    expect(club.refused("commitOffsets", commit)).toBe("stale_member_epoch");
+    club.now("commitOffsets", { ...commit, order: { of: "a", place: 1, yields: false } });
+    expect(club.offsets()).toEqual({ 0: 5 });
+  });
+
   test("that is refused for what it wants does not deny what it has committed", () => {
     const club = new Club({ orders: 2 });
     const poll = { memberId: "a", memberEpoch: joins(club, "a").memberEpoch, pattern: "(" };
