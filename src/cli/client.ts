@@ -68,7 +68,9 @@ export class Client {
     const accepted = response.ok || ask.accept?.includes(response.status) === true;
     if (accepted) return { status: response.status, headers: response.headers, json };
     const problem = describeProblem(response.status, json, this.#base);
-    throw response.status === 403 ? new Denied(problem) : new Failure(problem);
+    if (response.status === 403) throw new Denied(problem);
+    const isInDoubt = isObject(json) && json.sideEffects === "unknown";
+    throw new Failure(isInDoubt ? problem + doubtHint(ask.method) : problem);
   }
 
   /** Of every page of a list. */
@@ -93,12 +95,14 @@ export class Client {
     } catch (fault) {
       const failure = unreachable(this.#base, fault);
       const isInDoubt = fault instanceof RivuletError && fault.sideEffects === "unknown";
-      if (method !== "GET" && isInDoubt && !isUntrusted(fault))
-        failure.message += "\nThe request may have taken effect: look before you repeat it";
+      if (isInDoubt && !isUntrusted(fault)) failure.message += doubtHint(method);
       throw failure;
     }
   }
 }
+
+const doubtHint = (method = "GET"): string =>
+  method === "GET" ? "" : "\nThe request may have taken effect: look before you repeat it";
 
 const sendsAway = (code: unknown) => code === "shutting_down" || code === "security_metadata_stale";
 

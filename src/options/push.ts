@@ -1,11 +1,12 @@
 // Options about leases and subscriptions: rows of the one table (table.ts).
 
+import { limits } from "../limits.ts";
 import { flag, text, type Row } from "./option.ts";
 
 const count = (flag: string, max: number, why: string) =>
   ({ ...text(flag, "N", why), kind: "integer", min: 1, max }) as const;
-const time = (flag: string, why: string) =>
-  ({ ...text(flag, "TIME", why), kind: "duration", min: 0, max: 30 * 86_400_000 }) as const;
+const time = (flag: string, why: string, max = 30 * 86_400_000) =>
+  ({ ...text(flag, "TIME", why), kind: "duration", min: 0, max }) as const;
 
 export const pushOptions = {
   pushAllow: {
@@ -19,7 +20,7 @@ export const pushOptions = {
   leaseFrom: text("from", "WHERE", "Where a new group begins: earliest (default) or latest"),
   leaseRecords: count("max", 2_000, "At most so many records; default 10"),
   leaseFor: time("for", "How long the leases last from now; default: as the group says"),
-  leaseWait: time("wait", "How long to wait for a first record, up to 30s"),
+  leaseWait: time("wait", "How long to wait for a first record, up to 30s", limits.waitMsMax),
   keyOrder: flag("key-order", "No record while an earlier one of its key is not done"),
   nackDelay: time("delay", "They come again after this at the earliest"),
   reject: flag("reject", "Give them up now, as dead letters"),

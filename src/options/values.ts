@@ -173,6 +173,7 @@ function parseDuration(option: Option, text: string): number | ParseFault {
 }
 
 function timeText(ms: number): string {
+  if (ms === 0) return "0s";
   const [unit, each] = Object.entries(msOfUnit).findLast(([, size]) => ms % size === 0)!;
   return `${ms / each}${unit}`;
 }

@@ -34,3 +34,17 @@ test.each([
   const told = await asking.then(() => "", String);
   expect(told.includes("may have taken effect")).toBe(isInDoubt);
 });
+
+test.each([
+  ["DELETE", "unknown", true],
+  ["DELETE", "none", false],
+  ["GET", "unknown", false],
+] as const)(
+  "%s refused with side effects %s likewise: %p",
+  async (method, sideEffects, isInDoubt) => {
+    const fetch = async () => Response.json({ detail: "Too late", sideEffects }, { status: 504 });
+    const asking = new Client({ url: "http://node", fetch }).ask("/v1/topics/t", { method });
+    const told = await asking.then(() => "", String);
+    expect(told.includes("may have taken effect")).toBe(isInDoubt);
+  },
+);
