@@ -3,7 +3,7 @@
 //   hold commits --> wait for the markers of those decided --> groups' offsets --> ends, the schemas' last --> release --> was the hold unbroken?
 //
 // Promise: a transaction that is committed below the ends is so in all its partitions, and so are the offsets that it has
-// committed; no group stands beyond its log. A caller that may not read all it asks for is refused, never given a part.
+// committed; no group has read beyond the ends. A caller that may not read all it asks for is refused, never given a part.
 // Left to others: the records (partition-copy.ts).
 
 import { theCluster } from "../authorize.ts";
