@@ -49,13 +49,14 @@ export async function backUp(parts: BackupParts, wish: BackupWish): Promise<Mani
   const copyParts = { objectBytes, ...parts, nameFor };
 
   const notes = (await archive.prepare()) ? [] : [ignoresConditions];
-  const before =
+  const last =
     wish.isFull || number === 1 ? null : await archive.manifest(number - 1).catch(damageOf);
-  if (before instanceof Fault) notes.push(`Everything was copied anew. ${before.message}`);
+  if (last instanceof Fault) notes.push(`Everything was copied anew. ${last.message}`);
+  const before = last instanceof Fault ? null : last;
   let cut = await cluster.ask("cut", wish);
   checkSelection(wish.topics, cut);
-  const base = before === null || before instanceof Fault ? [] : await usable(archive, before, cut);
-  const ageMs = before === null || before instanceof Fault ? 0 : cut.takenAt - before.takenAt;
+  const base = before === null ? [] : await usable(archive, before, cut);
+  const ageMs = before === null ? 0 : cut.takenAt - before.takenAt;
   let copied = await copyTopics(copyParts, cut, { topics: base, ageMs, mayCopyAnew: true });
   for (let rounds = 1; rounds < roundsMax && copied.overtaken.length > 0; rounds += 1) {
     const { takenAt } = cut;
