@@ -175,7 +175,8 @@ export class TailConnection implements Subscriber, Member {
 
   async #step(reader: TailReader): Promise<void> {
     const ended = reader.widen();
-    if (ended !== null) return this.finish(ended);
+    // Not from the constructor: a tail of many topics would tell it with a cursor that lacks those still to be followed.
+    if (ended !== null && this.#hasBegun) return this.finish(ended);
     const apart = reader.apartFrom(this.#feed.reader);
     if (apart.length === 0) return this.#join(reader);
     if (!this.#hasBegun) {

@@ -48,6 +48,20 @@ test("a pattern follows topics that come and go, and a cursor goes on exactly", 
   expect(await again.closed).toBe(1012);
 });
 
+test("a topic that is deleted while the tail begins leaves no cursor without the others", async () => {
+  for (const topic of ["a", "b"]) await write(topic, "old");
+  const { records, topics } = door.broker;
+  const bounds = await records.currentBounds("a", []);
+  spyOn(records, "currentBounds").mockImplementationOnce(() =>
+    topics.delete("a").then(() => bounds),
+  );
+  const tail = await openTail(served.url, "topic=a&topic=b");
+  const again = await openTail(served.url, `topic=b&cursor=${tail.first.cursor}`);
+  await write("b", "new");
+  expect((await again.take(1)).values).toEqual(["b:new"]);
+  expect(await tail.next()).toMatchObject({ type: "deleted", topic: "a" });
+});
+
 test("tails that wait keep no compiled pattern, which may weigh 14 MB", async () => {
   await write("a1", "old");
   const compile = spyOn(RE2JS, "compile");
