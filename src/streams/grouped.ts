@@ -15,6 +15,7 @@ import {
 } from "./aggregates.ts";
 import { msOf, type Duration } from "./duration.ts";
 import type { Windowed } from "./serde.ts";
+import { synchronous } from "./synchronous.ts";
 import { Table } from "./table.ts";
 import type { Pipe } from "./topics.ts";
 
@@ -171,15 +172,20 @@ function aggregatorOf<V>(given: Aggregate<V, unknown>): Aggregator<unknown, unkn
     given.pure || total === null || typeof total !== "object" ? total : structuredClone(total);
   return {
     init: () => given.init(),
-    add: (total, value) => given.add(own(total), value as V) ?? undefined,
-    remove: given.remove && ((total, value) => given.remove!(own(total), value as V) ?? undefined),
-    merge: given.merge && ((earlier, later) => given.merge!(own(earlier), own(later))),
+    add: (total, value) => synchronous(given.add(own(total), value as V)) ?? undefined,
+    remove:
+      given.remove &&
+      ((total, value) => synchronous(given.remove!(own(total), value as V)) ?? undefined),
+    merge: given.merge && ((earlier, later) => synchronous(given.merge!(own(earlier), own(later)))),
   };
 }
 
 function tableOf<K>(totals: Pipe<unknown>, given: Aggregate<never, unknown>): Table<K, unknown> {
   if (given.result === undefined) return new Table(totals);
-  const flow: Flow = mapValues(totals.flow, (total) => given.result!(total) ?? undefined);
+  const flow: Flow = mapValues(
+    totals.flow,
+    (total) => synchronous(given.result!(total)) ?? undefined,
+  );
   return new Table({ ...totals, flow });
 }
 

@@ -17,6 +17,7 @@ import { keyBytes } from "../dataflow/key-bytes.ts";
 import { byKey } from "../dataflow/repartition.ts";
 import type { Rows } from "../dataflow/store/store.ts";
 import { msOf, type Duration } from "./duration.ts";
+import { synchronous } from "./synchronous.ts";
 import { checked } from "./topics.ts";
 
 /** Called at each start of the app: it opens stores and schedules punctuation, and gives what is to take each record. */
@@ -80,7 +81,12 @@ function started<K, V, J, W>(
   let isMade = false;
   const process = processor({
     forward: ({ key, value, time, headers }) =>
-      send({ key: key ?? null, after: value ?? undefined, time: checked(time), headers }),
+      send({
+        key: key ?? null,
+        after: synchronous(value) ?? undefined,
+        time: checked(time),
+        headers,
+      }),
     store(name) {
       if (!/^[\w.-]{1,100}$/.test(name))
         throw new TypeError(`Cannot name a store "${name}": use letters, digits, ".", "_" and "-"`);
@@ -102,7 +108,7 @@ function started<K, V, J, W>(
     ticks.length === 0 ? null : context.clock((now) => ticks.forEach((tick) => tick(now)));
   return ({ key, after, time, headers }: Change) => {
     clock?.observe(time);
-    process({ key: key as K, value: (after ?? null) as V, time, headers });
+    synchronous(process({ key: key as K, value: (after ?? null) as V, time, headers }));
   };
 }
 
@@ -116,7 +122,7 @@ function ticker(
     const [before, after] = [passed.get(""), Math.floor(now / intervalMs)];
     if (before !== undefined && after <= before) return;
     passed.set("", after);
-    if (before !== undefined) call(now);
+    if (before !== undefined) synchronous(call(now));
   };
 }
 

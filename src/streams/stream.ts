@@ -14,6 +14,7 @@ import { toTable } from "../dataflow/to-table.ts";
 import { msOf, type Duration } from "./duration.ts";
 import { GroupedStream } from "./grouped.ts";
 import { processorOf, type Processor } from "./processor.ts";
+import { synchronous } from "./synchronous.ts";
 import { joinerOf, Table, type Joiner } from "./table.ts";
 import type { Pipe, WriteOptions } from "./topics.ts";
 
@@ -37,7 +38,7 @@ export class Stream<K, V> {
   filter(matches: (value: V, key: K) => boolean, options?: Named): Stream<K, V>;
   filter(matches: (value: V, key: K) => boolean, options?: Named): Stream<K, V> {
     return this.#step({ ...options, kind: "filter" }, (value, key, send) => {
-      if (matches(value, key)) send(key, value);
+      if (synchronous(matches(value, key))) send(key, value);
     });
   }
 
@@ -91,7 +92,7 @@ export class Stream<K, V> {
     const sorted = this.#step<K, readonly [string, V]>(
       { ...options, kind: "split" },
       (value, key, send) =>
-        send(key, [names.find((name) => branches[name](value, key)) ?? "rest", value]),
+        send(key, [names.find((name) => synchronous(branches[name](value, key))) ?? "rest", value]),
     );
     const branch = (name: string): Stream<K, V> =>
       sorted.#step({ kind: "branch" }, ([its, value], key, send) => {
@@ -127,7 +128,7 @@ export class Stream<K, V> {
   ): GroupedStream<Some<J>, Some<V>> {
     const flow = groupBy(
       this.pipe.flow,
-      (value, { key }) => groupOf(value as Some<V>, key as K),
+      (value, { key }) => synchronous(groupOf(value as Some<V>, key as K)),
       options,
     );
     return new GroupedStream({ ...this.pipe, flow, keySerde: undefined });
@@ -208,7 +209,9 @@ export class Stream<K, V> {
         joinStreams(this.pipe.flow, other.pipe.flow, { ...spec, ...spansOf(options) }),
       );
     if (type === "outer") throw new TypeError("Cannot make an outer join of a stream with a table");
-    const named = keyOf && { keyOf: (value: unknown, { key }: Change) => keyOf(value, key) };
+    const named = keyOf && {
+      keyOf: (value: unknown, { key }: Change) => synchronous(keyOf(value, key)),
+    };
     return this.#then(lookup(this.pipe.flow, other.byWholeKey(), { ...spec, ...named, type }));
   }
 
@@ -218,9 +221,9 @@ export class Stream<K, V> {
       ({ key, after, time, headers }, send) =>
         step((after ?? null) as V, key as K, (key, value) =>
           send({
-            key: key ?? null,
+            key: synchronous(key) ?? null,
             before: undefined,
-            after: value ?? undefined,
+            after: synchronous(value) ?? undefined,
             time,
             window: undefined,
             headers,

@@ -14,6 +14,7 @@ import { view } from "../dataflow/ports.ts";
 import { msOf, type Duration } from "./duration.ts";
 import { GroupedTable } from "./grouped.ts";
 import { Stream } from "./stream.ts";
+import { synchronous } from "./synchronous.ts";
 import { keyOf, type Pipe, type WriteOptions } from "./topics.ts";
 
 export type Joiner<L, R, K, W> = (left: L, right: R, key: K) => W;
@@ -167,7 +168,7 @@ export function joinerOf(
   joiner: Joiner<never, never, never, unknown>,
 ): Join<unknown, unknown, unknown>["join"] {
   const join = joiner as Joiner<unknown, unknown, unknown, unknown>;
-  return (left, right, { key }) => join(left ?? null, right ?? null, key) ?? undefined;
+  return (left, right, { key }) => synchronous(join(left ?? null, right ?? null, key)) ?? undefined;
 }
 
 function withWholeKey(change: Change, before: unknown): Change {
@@ -177,5 +178,5 @@ function withWholeKey(change: Change, before: unknown): Change {
 
 /** An app's function of value and key as the core calls it. */
 function ofRow<T>(call: (value: never, key: never) => T): (value: unknown, change: Change) => T {
-  return (value, change) => call(value as never, keyOf(change) as never);
+  return (value, change) => synchronous(call(value as never, keyOf(change) as never));
 }

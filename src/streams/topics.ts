@@ -6,6 +6,7 @@ import { sink, source, type InputRecord } from "../dataflow/ports.ts";
 import { recordParts, withIdInFront, withoutIds, type RecordPart } from "../records/schema-id.ts";
 import { forgetOrigin } from "./origins.ts";
 import { anyKey, json, string, type Serde } from "./serde.ts";
+import { synchronous } from "./synchronous.ts";
 
 export interface ReadOptions<K, V> extends Named {
   /** Default `string()`. */
@@ -121,10 +122,10 @@ export function keyOf({ key, window }: Pick<Change, "key" | "window">): unknown 
 }
 
 export const decoded = <T>(serde: Serde<T>, payload: Payload): T | null =>
-  payload === null ? null : serde.decode(payload);
+  payload === null ? null : synchronous(serde.decode(payload));
 
 export const encoded = <T>(serde: Serde<T>, value: T | null | undefined): Payload =>
-  value === null || value === undefined ? null : serde.encode(value);
+  value === null || value === undefined ? null : synchronous(serde.encode(value));
 
 /** Throws RangeError for what is no time: it would end up in keys of state. */
 export function checked(time: number): number {
