@@ -83,6 +83,8 @@ export interface Context {
   hold<V>(release: Receiver<V>): Pick<Rows<Change<V>>, "get" | "set">;
   /** Has `Topology.punctuate()` call back. */
   onWallClock(call: (now: number) => void): void;
+  /** A record, a time or the end of an epoch is being dealt with. */
+  isInStep(): boolean;
   /** Counts a record that was left out because its windows had closed. */
   late(): void;
   read(topic: string, receive: (record: InputRecord) => void): void;

@@ -74,6 +74,7 @@ export class Topology {
   #outputs: OutputRecord[] = [];
   #views: ViewChange[] = [];
   #late = 0;
+  #isInStep = false;
 
   /** The store holds the state so far, or gets it by `restoreRow` before the first record. */
   constructor(graph: Graph, store: Store, options: TopologyOptions = {}) {
@@ -160,6 +161,7 @@ export class Topology {
    * at fault, run them again in an epoch each.
    */
   endEpoch(): Epoch {
+    this.#isInStep = true;
     try {
       for (const call of this.#onEpochEnd) call();
       const state = this.#state.changedRows();
@@ -175,6 +177,8 @@ export class Topology {
     } catch (error) {
       this.undoEpoch();
       throw error;
+    } finally {
+      this.#isInStep = false;
     }
   }
 
@@ -197,6 +201,7 @@ export class Topology {
     const outputs = this.#outputs.length;
     const views = this.#views.length;
     this.#state.beginStep();
+    this.#isInStep = true;
     try {
       work();
     } catch (error) {
@@ -204,6 +209,8 @@ export class Topology {
       this.#outputs.length = outputs;
       this.#views.length = views;
       throw error;
+    } finally {
+      this.#isInStep = false;
     }
   }
 
@@ -226,6 +233,7 @@ export class Topology {
       },
       hold: (release) => this.#hold(release, node),
       onWallClock: (call) => this.#onWallClock.push(call),
+      isInStep: () => this.#isInStep,
       late: () => this.#late++,
       read: (topic, read) => {
         this.#readers.set(topic, [...(this.#readers.get(topic) ?? []), read]);

@@ -3,6 +3,7 @@
 //   orders.groupBy((order) => order.country).aggregate({ revenue: sum((order) => order.total), orders: count() })
 
 import { Fault } from "../errors.ts";
+import { synchronous } from "./synchronous.ts";
 
 /** Of the built-in ones: throws where `add` would. A table must not keep such a value, or it would be removed without having been added. */
 export const check: unique symbol = Symbol("check");
@@ -95,7 +96,7 @@ export function sideBySide<V>(aggregates: Aggregates<V>): Aggregate<V, Record<st
   const each = (of: (part: Aggregate<V, unknown, unknown>, name: string) => unknown) => {
     // A copy has every name as its own, also "__proto__".
     const totals: Record<string, unknown> = { ...aggregates };
-    for (const [name, part] of parts) totals[name] = of(part, name);
+    for (const [name, part] of parts) totals[name] = synchronous(of(part, name));
     return totals;
   };
   const all = (ability: "remove" | "merge" | "pure"): boolean =>
@@ -137,7 +138,7 @@ function extreme<V, C>(of: (value: V) => C, pick: (a: C, b: C) => C): Aggregate<
     isPresent(b) ? (isPresent(a) ? pick(a, b) : b) : a;
   const counted = (counts: ReadonlyMap<C, number>, value: V, step: number): Map<C, number> => {
     const next = new Map(counts);
-    const count = (counts.get(of(value)) ?? 0) + step;
+    const count = (counts.get(synchronous(of(value))) ?? 0) + step;
     if (count > 0) next.set(of(value), count);
     else next.delete(of(value));
     return next;
@@ -152,7 +153,7 @@ function extreme<V, C>(of: (value: V) => C, pick: (a: C, b: C) => C): Aggregate<
   return {
     pure: true,
     init: () => null,
-    add: (total, value) => better(total, of(value)),
+    add: (total, value) => better(total, synchronous(of(value))),
     merge: better,
     overTable,
   };
@@ -160,7 +161,7 @@ function extreme<V, C>(of: (value: V) => C, pick: (a: C, b: C) => C): Aggregate<
 
 /** Records may belie their type, and one text or NaN would spoil a total for good. null and booleans add up as in JavaScript. */
 function summand(value: number): number {
-  const added: unknown = 0 + value;
+  const added: unknown = 0 + synchronous(value);
   if (typeof added === "number" && !Number.isNaN(added)) return added;
   const found = Number.isNaN(value) ? "NaN" : typeof value;
   throw new TypeError(`Cannot add to a sum or average: the value must be a number, got ${found}`);

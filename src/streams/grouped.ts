@@ -171,7 +171,7 @@ function aggregatorOf<V>(given: Aggregate<V, unknown>): Aggregator<unknown, unkn
   const own = (total: unknown): unknown =>
     given.pure || total === null || typeof total !== "object" ? total : structuredClone(total);
   return {
-    init: () => given.init(),
+    init: () => synchronous(given.init()),
     add: (total, value) => synchronous(given.add(own(total), value as V)) ?? undefined,
     remove:
       given.remove &&

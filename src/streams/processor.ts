@@ -79,18 +79,27 @@ function started<K, V, J, W>(
 ): Receiver<unknown> {
   const schedules: { clock: "stream" | "wall"; tick: (now: number) => void }[] = [];
   let isMade = false;
+  // What a promise or a timer does later would be committed with some other record, also if its own has failed.
+  const checkInStep = (): void => {
+    if (isMade && !context.isInStep())
+      throw new TypeError(
+        "Cannot forward or store after the call: a processor must be synchronous",
+      );
+  };
   const process = processor({
-    forward: ({ key, value, time, headers }) =>
+    forward({ key, value, time, headers }) {
+      checkInStep();
       send({
-        key: key ?? null,
+        key: synchronous(key) ?? null,
         after: synchronous(value) ?? undefined,
         time: checked(time),
         headers,
-      }),
+      });
+    },
     store(name) {
       if (!/^[\w.-]{1,100}$/.test(name))
         throw new TypeError(`Cannot name a store "${name}": use letters, digits, ".", "_" and "-"`);
-      return storeOn(context.rows(`store/${name}`));
+      return storeOn(context.rows(`store/${name}`), checkInStep);
     },
     every(interval, call, { clock = "stream" } = {}) {
       if (isMade)
@@ -101,6 +110,7 @@ function started<K, V, J, W>(
     },
   });
   isMade = true;
+  synchronous(process);
 
   for (const { clock, tick } of schedules) if (clock === "wall") context.onWallClock(tick);
   const ticks = schedules.filter(({ clock }) => clock === "stream").map(({ tick }) => tick);
@@ -126,11 +136,15 @@ function ticker(
   };
 }
 
-function storeOn<K, V>(rows: Rows<[K, V]>): KeyValueStore<K, V> {
+function storeOn<K, V>(rows: Rows<[K, V]>, checkInStep: () => void): KeyValueStore<K, V> {
+  const write = (key: K, entry: [K, V] | undefined): void => {
+    checkInStep();
+    rows.set(keyBytes(key), entry);
+  };
   return {
     get: (key) => copy(rows.get(keyBytes(key))?.[1]),
-    set: (key, value) => rows.set(keyBytes(key), [copy(key), copy(value)]),
-    delete: (key) => rows.set(keyBytes(key), undefined),
+    set: (key, value) => write(key, [copy(key), copy(synchronous(value))]),
+    delete: (key) => write(key, undefined),
     entries({ prefix, limit } = {}) {
       const from = prefix === undefined ? "" : keyBytes(prefix).slice(0, -1);
       return rows.range(from, `${from}\xff`, limit).map(([, entry]) => copy(entry));

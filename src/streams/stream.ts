@@ -50,7 +50,7 @@ export class Stream<K, V> {
 
   flatMapValues<W>(to: (value: V, key: K) => Iterable<W>, options?: Named): Stream<K, W> {
     return this.#step({ ...options, kind: "flatMapValues" }, (value, key, send) => {
-      for (const next of to(value, key)) send(key, next);
+      for (const next of synchronous(to(value, key))) send(key, next);
     });
   }
 
@@ -61,7 +61,9 @@ export class Stream<K, V> {
   }
 
   map<J, W>(to: (value: V, key: K) => readonly [key: J, value: W], options?: Named): Stream<J, W> {
-    return this.#step({ ...options, rekeys: true }, (value, key, send) => send(...to(value, key)));
+    return this.#step({ ...options, rekeys: true }, (value, key, send) =>
+      send(...synchronous(to(value, key))),
+    );
   }
 
   flatMap<J, W>(
@@ -69,7 +71,7 @@ export class Stream<K, V> {
     options?: Named,
   ): Stream<J, W> {
     return this.#step({ ...options, kind: "flatMap", rekeys: true }, (value, key, send) => {
-      for (const next of to(value, key)) send(...next);
+      for (const next of synchronous(to(value, key))) send(...next);
     });
   }
 

@@ -97,11 +97,11 @@ export class Topics {
       encode(change) {
         const [itsKey, after] = [keyOf(change) as K, (change.after ?? null) as V];
         if (key.schemas) forgetOrigin(itsKey);
-        const headers = options.headers?.(after, itsKey) ?? change.headers;
+        const headers = synchronous(options.headers?.(after, itsKey)) ?? change.headers;
         return {
           key: encoded(key, itsKey),
           value: encoded(value, after),
-          partition: options.partition?.(after, itsKey),
+          partition: synchronous(options.partition?.(after, itsKey)),
           headers: headers && withoutIds(framed, headers),
         };
       },
@@ -129,6 +129,6 @@ export const encoded = <T>(serde: Serde<T>, value: T | null | undefined): Payloa
 
 /** Throws RangeError for what is no time: it would end up in keys of state. */
 export function checked(time: number): number {
-  if (Number.isSafeInteger(time) && time >= 0) return time;
+  if (Number.isSafeInteger(synchronous(time)) && time >= 0) return time;
   throw new RangeError(`A record's time must be whole milliseconds since 1970, got ${time}`);
 }
