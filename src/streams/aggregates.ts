@@ -3,7 +3,7 @@
 //   orders.groupBy((order) => order.country).aggregate({ revenue: sum((order) => order.total), orders: count() })
 
 import { Fault } from "../errors.ts";
-import { synchronous } from "./synchronous.ts";
+import { synchronous } from "../synchronous.ts";
 
 /** Of the built-in ones: throws where `add` would. A table must not keep such a value, or it would be removed without having been added. */
 export const check: unique symbol = Symbol("check");

@@ -4,6 +4,7 @@ import { aggregate, type Aggregator } from "../dataflow/aggregate.ts";
 import type { Flow, Named } from "../dataflow/graph.ts";
 import { mapValues, merge } from "../dataflow/map.ts";
 import { window, type Windows } from "../dataflow/window.ts";
+import { synchronous } from "../synchronous.ts";
 import {
   check,
   count,
@@ -15,7 +16,6 @@ import {
 } from "./aggregates.ts";
 import { msOf, type Duration } from "./duration.ts";
 import type { Windowed } from "./serde.ts";
-import { synchronous } from "./synchronous.ts";
 import { Table } from "./table.ts";
 import type { Pipe } from "./topics.ts";
 

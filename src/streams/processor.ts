@@ -16,8 +16,8 @@ import type { Context, Flow, Named } from "../dataflow/graph.ts";
 import { keyBytes } from "../dataflow/key-bytes.ts";
 import { byKey } from "../dataflow/repartition.ts";
 import type { Rows } from "../dataflow/store/store.ts";
+import { synchronous } from "../synchronous.ts";
 import { msOf, type Duration } from "./duration.ts";
-import { synchronous } from "./synchronous.ts";
 import { checked } from "./topics.ts";
 
 /** Called at each start of the app: it opens stores and schedules punctuation, and gives what is to take each record. */

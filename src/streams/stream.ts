@@ -11,10 +11,10 @@ import { lookup } from "../dataflow/lookup.ts";
 import { groupBy, map, merge, type MapOptions } from "../dataflow/map.ts";
 import { repartition } from "../dataflow/repartition.ts";
 import { toTable } from "../dataflow/to-table.ts";
+import { synchronous } from "../synchronous.ts";
 import { msOf, type Duration } from "./duration.ts";
 import { GroupedStream } from "./grouped.ts";
 import { processorOf, type Processor } from "./processor.ts";
-import { synchronous } from "./synchronous.ts";
 import { joinerOf, Table, type Joiner } from "./table.ts";
 import type { Pipe, WriteOptions } from "./topics.ts";
 

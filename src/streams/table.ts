@@ -11,10 +11,10 @@ import { joinTables } from "../dataflow/join-tables.ts";
 import type { Join, JoinType } from "../dataflow/join.ts";
 import { filter, groupBy, map, mapValues } from "../dataflow/map.ts";
 import { view } from "../dataflow/ports.ts";
+import { synchronous } from "../synchronous.ts";
 import { msOf, type Duration } from "./duration.ts";
 import { GroupedTable } from "./grouped.ts";
 import { Stream } from "./stream.ts";
-import { synchronous } from "./synchronous.ts";
 import { keyOf, type Pipe, type WriteOptions } from "./topics.ts";
 
 export type Joiner<L, R, K, W> = (left: L, right: R, key: K) => W;

@@ -4,9 +4,9 @@ import type { Change, Header, Payload } from "../dataflow/change.ts";
 import { Graph, type Flow, type Named } from "../dataflow/graph.ts";
 import { sink, source, type InputRecord } from "../dataflow/ports.ts";
 import { recordParts, withIdInFront, withoutIds, type RecordPart } from "../records/schema-id.ts";
+import { synchronous } from "../synchronous.ts";
 import { forgetOrigin } from "./origins.ts";
 import { anyKey, json, string, type Serde } from "./serde.ts";
-import { synchronous } from "./synchronous.ts";
 
 export interface ReadOptions<K, V> extends Named {
   /** Default `string()`. */

@@ -27,7 +27,9 @@ const cases: Record<string, Steps> = {
   "flatMapValues itself": (stream) => stream.flatMapValues(later),
   "a processor's making": (stream) => stream.process(later),
   "a forwarded key": (stream) =>
-    stream.process((step) => (record) => step.forward({ ...record, key: Promise.resolve(1) })),
+    stream.process(
+      (step) => (record) => step.forward({ ...record, key: Promise.resolve(1) as never }),
+    ),
   init: (stream) => stream.groupByKey().aggregate({ pure: true, init: later, add: () => 1 }),
   sum: (stream) => stream.groupByKey().aggregate(sum(later)),
   "a table's max": (_, table) => table.groupBy(same).aggregate(max(later)),

@@ -126,6 +126,8 @@ test("the documents list what there is; if not, run test/sql/function-docs.ts", 
   expect(readFileSync(docsFile, "utf8")).toBe(docsText());
 });
 
+const zero = () => 0;
+
 describe("a function in TypeScript", () => {
   const functions = builtIn.with(
     defineFunction({
@@ -142,6 +144,12 @@ describe("a function in TypeScript", () => {
       returns: "STRUCT<A INT>",
       call: () => Promise.resolve({}),
     }),
+    defineFunction({
+      name: "FAILS",
+      args: [],
+      returns: "INT",
+      call: () => Promise.reject(new Error("late")),
+    }),
   );
 
   test.each(
@@ -151,9 +159,30 @@ describe("a function in TypeScript", () => {
     TALLY('ab') ==> type_mismatch
     LIAR() ==> null!
     LATE() ==> null!
+    FAILS() ==> null!
   `),
   )("%s gives %s", (text, outcome) => {
     expect(outcomeOf(text, { functions })).toBe(outcome);
+  });
+
+  test.each(["init", "add", "remove", "merge"])(
+    "fails if %s of its aggregate gives a promise",
+    (name) => {
+      const fold = { init: zero, add: zero, remove: zero, merge: zero, result: zero };
+      const aggregate = () => ({ ...fold, [name]: () => Promise.resolve(0) });
+      const { overloads } = defineFunction({ name: "F", args: [], returns: "INT", aggregate });
+      const made = overloads[0].make({ types: [], constants: [] } as never) as unknown as Record<
+        string,
+        (...args: unknown[]) => unknown
+      >;
+      expect(() => made[name](0, [])).toThrow("Cannot wait for a promise");
+    },
+  );
+
+  test("fails if its rows are a promise, which is not none", () => {
+    const rows = (() => Promise.resolve([1])) as never;
+    const { overloads } = defineFunction({ name: "F", args: [], returns: "INT", rows });
+    expect(overloads[0].make({ types: [] } as never)).toThrow("Cannot wait for a promise");
   });
 
   test("is refused with a name that is taken or a type that is none", () => {

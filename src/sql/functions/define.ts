@@ -8,6 +8,7 @@
 // a Date is taken for a TIMESTAMP. A function must give the same for the same arguments: after a crash rows come again.
 
 import { isJsonObject } from "../../registry/exact-json.ts";
+import { synchronous } from "../../synchronous.ts";
 import { exactOf, rounded } from "../decimal.ts";
 import { fail } from "../errors.ts";
 import { arrayOf, typeText, type SqlType, type Value } from "../types.ts";
@@ -93,7 +94,7 @@ function definitionOf<State>(user: UserFunction<State>): Definition {
     if ("call" in user)
       return (...values: Value[]) => fromUser(user.call(...given(values)), result);
     const rows = (values: List) =>
-      Array.from(user.rows(...given(values)), (row, at) => (checkItems(at + 1), row));
+      Array.from(synchronous(user.rows(...given(values))), (row, at) => (checkItems(at + 1), row));
     return (...values: Value[]) => fromUser(rows(values), arrayOf(result));
   };
   return ("call" in user ? scalar : tableFunction)(name, description, {
@@ -109,10 +110,12 @@ function foldOf<State>(
   const types = site.types.filter((_type, at) => !parameters[at].isConstant);
   const given = (values: List) => values.map((value, at) => toUser(value, types[at]) as never);
   return {
-    init: () => user.init(),
-    add: (state, values) => user.add(state, ...given(values)),
-    ...(user.remove && { remove: (state, values) => user.remove!(state, ...given(values)) }),
-    merge: (one, other) => user.merge(one, other),
+    init: () => synchronous(user.init()),
+    add: (state, values) => synchronous(user.add(state, ...given(values))),
+    ...(user.remove && {
+      remove: (state, values) => synchronous(user.remove!(state, ...given(values))),
+    }),
+    merge: (one, other) => synchronous(user.merge(one, other)),
     result: (state) => fromUser(user.result(state), site.result),
   };
 }
@@ -134,10 +137,12 @@ function toUser(value: Value, type: SqlType): unknown {
 
 function fromUser(value: unknown, type: SqlType): Value {
   if (value === null || value === undefined) return null;
-  const got = value instanceof Promise ? "a Promise" : `a value of type ${typeof value}`;
   return (
-    checked(value, type) ??
-    fail("invalid_value", `A function must return ${typeText(type)}, got ${got}`)
+    checked(synchronous(value), type) ??
+    fail(
+      "invalid_value",
+      `A function must return ${typeText(type)}, got a value of type ${typeof value}`,
+    )
   );
 }
 
@@ -160,7 +165,7 @@ function checked(value: unknown, type: SqlType): Value | undefined {
         ? Array.from(value, (item) => fromUser(item, type.item))
         : undefined;
     case "MAP": {
-      if (!isJsonObject(value) || value instanceof Promise) return undefined;
+      if (!isJsonObject(value)) return undefined;
       const entries =
         value instanceof Map ? [...(value as Map<unknown, unknown>)] : Object.entries(value);
       return distinctEntries(
@@ -169,7 +174,7 @@ function checked(value: unknown, type: SqlType): Value | undefined {
       );
     }
     case "STRUCT": {
-      if (!isJsonObject(value) || value instanceof Promise) return undefined;
+      if (!isJsonObject(value)) return undefined;
       const names = new Set(type.fields.map(({ name }) => name));
       const members = new Map(
         Object.entries(value).map(([name, item]) => [
