@@ -19,6 +19,7 @@ function scriptedJournal(logs: ScriptedPartitions): Journal {
     health: () => ({ state: "ok", detail: "", queuedBytes: 0, oldestFlushMs: 0 }),
     metrics: () => ({}),
     stateCopies: { lost: [] },
+    stopWaitingForRoom: () => undefined,
     close: () => Promise.resolve(),
     replicas: () => [...logs.logs.keys()].map((logId) => ({ logId })).values(),
   } as unknown as Journal;
