@@ -42,7 +42,7 @@ import { epochsOf, memberStates } from "./consumer/reconciliation.ts";
 import { alterConfigs, describeConfigs } from "./group-configs.ts";
 import { blankConsumer, groupIds, groupState, recordsOf, shareState } from "./group-state.ts";
 import { NodeRoom, Usage } from "../coordinator/node-room.ts";
-import { commitHistory, commitOffsets, fetchOffsets } from "./offset-requests.ts";
+import { commitHistory, commitOffsets, fetchOffsets, storeOffsets } from "./offset-requests.ts";
 import { applyBatch, applyMarker } from "./pending-offsets.ts";
 import { decodeRecord, encodeRecord } from "./record-codec.ts";
 import type { AnswerOf, GroupRequest, RequestOf } from "./requests.ts";
@@ -317,7 +317,8 @@ function poll(turn: Turn, request: RequestOf<"poll">): AnswerOf<"poll"> {
   if (refusal !== null) return refusal;
   if (done.length > 0) {
     const who = { groupId, memberId, generation: epoch, instanceId: null, knowsEpochs: true };
-    const committed = commitOffsets(turn, { kind: "commitOffsets", ...who, topics: done });
+    const commit = isMember ? storeOffsets : commitOffsets;
+    const committed = commit(turn, { kind: "commitOffsets", ...who, topics: done });
     if (!committed.ok) return committed;
   }
   const heartbeat = { ...rest, groupId, memberId, memberEpoch: epoch, skipsInternalTopics: true };

@@ -29,8 +29,12 @@ const placesMax = 1_000;
 const overtaken = refuse("precondition_failed", "Cannot commit: a later commit has come first");
 
 export function commitOffsets(turn: Turn, request: Commit): AnswerOf<"commitOffsets"> {
-  const refusal =
-    refusalOf(turn, request) ?? noRoomFor(turn, growthOf(turn, request), kindOf(request));
+  return refusalOf(turn, request) ?? storeOffsets(turn, request);
+}
+
+/** Of somebody who is known to have the right. */
+export function storeOffsets(turn: Turn, request: Commit): AnswerOf<"commitOffsets"> {
+  const refusal = noRoomFor(turn, growthOf(turn, request), kindOf(request));
   if (refusal !== null) return refusal;
   if (!takesPlace(turn, request)) return overtaken;
   turn.memory.commits.keep(request.groupId, presentOf(turn, request.groupId));
