@@ -7,6 +7,7 @@ import { digitsMax } from "../bytes/decimal.ts";
 import { parseAnyNames } from "../bytes/numeric-names.ts";
 import type { Payload } from "../dataflow/change.ts";
 import type { Registry } from "../dataflow/ports.ts";
+import { synchronous } from "../synchronous.ts";
 
 /** Bytes; a string stands for its UTF-8. */
 export type Encoded = NonNullable<Payload>;
@@ -167,9 +168,7 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const exactJson = JSON as unknown as { rawJSON(text: string): unknown };
 
 function validated<T>(schema: StandardSchema<T>, value: unknown): T {
-  const result = schema["~standard"].validate(value);
-  if (result instanceof Promise)
-    throw new TypeError("Cannot check a record by an asynchronous schema: steps are synchronous");
+  const result = synchronous(schema["~standard"].validate(value), "schema");
   if (result.issues === undefined) return result.value;
   const sentences = result.issues.map(({ message, path = [] }) => {
     const steps = path.map((step) => String(typeof step === "object" ? step.key : step));

@@ -61,6 +61,12 @@ test("json() reads by a Standard Schema", () => {
   expect(() => serde.decode("2")).toThrow("order.total: must be a number");
 });
 
+test("json() refuses an asynchronous schema, and outlives its rejection", async () => {
+  const serde = json({ "~standard": { validate: () => Promise.reject(new Error("Late")) } });
+  expect(() => serde.decode("1")).toThrow("the schema must be synchronous");
+  await new Promise(setImmediate);
+});
+
 test("subject() reads and writes what another Avro library does, by a node's registry", async () => {
   await using broker = await startBroker();
   const registry: Registry = async (path, body) => {
