@@ -14,7 +14,7 @@ import { readFileSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { parse, TomlError } from "smol-toml";
 import { decodeFile } from "../bytes/unicode.ts";
-import { parseBrokerSettings } from "../cluster/broker-settings.ts";
+import { parseBrokerSetting } from "../cluster/broker-settings.ts";
 import { nearestName } from "../cluster/nearest-name.ts";
 import type { Option } from "../options/option.ts";
 import { optionTable, type FileLayer, type FileValue, type OptionFault } from "../options/table.ts";
@@ -131,7 +131,7 @@ function settingsOf(
     const name = names.join(".");
     if (!isText(value) && typeof value !== "number" && typeof value !== "boolean")
       return wrong(`${origin(name)}: ${name} must be one value, got ${shown(value)}`);
-    const checked = parseBrokerSettings({ [name]: String(value) });
+    const checked = parseBrokerSetting(name, String(value));
     if (!checked.ok) return wrong(`${origin(name)}: ${checked.detail}`);
     found.push({ flag: "config", values: [`${name}=${value}`], origin: origin(name) });
   }

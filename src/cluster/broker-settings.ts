@@ -306,11 +306,34 @@ export function parseBrokerSettings(
 ): { readonly ok: true; readonly settings: BrokerSettings } | Refusal {
   const values: Record<string, string> = {};
   for (const [name, text] of Object.entries(given)) {
-    const parsed = parseSetting(name, text);
-    if (!parsed.ok) return refuse("invalid_config", `Cannot set ${name}: it ${parsed.fault}`);
+    const parsed = parseBrokerSetting(name, text);
+    if (!parsed.ok) return parsed;
     values[name] = parsed.value;
   }
-  return { ok: true, settings: typed(values) };
+  const settings = typed(values);
+  return contradictionIn(settings.groups) ?? { ok: true, settings };
+}
+
+/** One of them, whatever the others are. */
+export function parseBrokerSetting(
+  name: string,
+  text: string,
+): { readonly ok: true; readonly value: string } | Refusal {
+  const parsed = parseSetting(name, text);
+  return parsed.ok ? parsed : refuse("invalid_config", `Cannot set ${name}: it ${parsed.fault}`);
+}
+
+/** With either, no member could stay in a group. */
+function contradictionIn(groups: GroupNumbers): Refusal | null {
+  const { sessionTimeoutMsMin: min, sessionTimeoutMsMax: max } = groups;
+  if (min > max) {
+    const detail = `group.min.session.timeout.ms (${min}) must not be above group.max.session.timeout.ms (${max})`;
+    return refuse("invalid_config", detail);
+  }
+  const { consumerHeartbeatIntervalMs: interval, consumerSessionTimeoutMs: session } = groups;
+  if (interval < session) return null;
+  const detail = `group.consumer.heartbeat.interval.ms (${interval}) must be below group.consumer.session.timeout.ms (${session})`;
+  return refuse("invalid_config", detail);
 }
 
 /** parseBrokerSettings(), which throws its refusal. */

@@ -5,7 +5,12 @@ import { noRoomFor } from "./bounds.ts";
 import { configsState } from "./group-state.ts";
 import type { AnswerOf, RequestOf } from "./requests.ts";
 import type { GroupSettings } from "./settings.ts";
-import { refuseShareConfig, shareConfigRows } from "./share/share-configs.ts";
+import {
+  refuseShareConfig,
+  shareConfigRows,
+  shareConfigsOf,
+  type ShareConfigs,
+} from "./share/share-configs.ts";
 import { configsBytes } from "./sizes.ts";
 import type { Turn } from "./turn.ts";
 
@@ -40,9 +45,15 @@ const rows: readonly ConfigRow[] = [
 /** The numbers by which this group lives. */
 export function settingsOf({ settings, states }: Turn, groupId: string): GroupSettings {
   const own = configsState(states, groupId);
-  if (own === undefined) return settings;
+  return own === undefined ? settings : withOwn(settings, own.configs);
+}
+
+function withOwn(
+  settings: GroupSettings,
+  own: readonly { readonly name: string; readonly value: string }[],
+): GroupSettings {
   const changed = rows.flatMap(({ name, setting }) => {
-    const value = own.configs.find((one) => one.name === name)?.value;
+    const value = own.find((one) => one.name === name)?.value;
     return value === undefined ? [] : [[setting, Number(value)] as const];
   });
   return { ...settings, ...Object.fromEntries(changed) };
@@ -72,7 +83,6 @@ export function alterConfigs(
     const refusal = refusalOf(name, value);
     if (refusal !== null) return refusal;
   }
-  if (validateOnly) return { ok: true };
   const kept = configsState(turn.states, groupId)?.configs ?? [];
   const changed = new Map(changes.map(({ name, value }) => [name, value]));
   const configs = [
@@ -81,11 +91,26 @@ export function alterConfigs(
       value === null ? [] : [{ name, value: shareRow(name) ? value : String(Number(value)) }],
     ),
   ];
+  const contradiction = contradictionIn(withOwn(turn.settings, configs), shareConfigsOf(configs));
+  if (contradiction !== null) return contradiction;
+  if (validateOnly) return { ok: true };
   const refusal = noRoomFor(turn, configsBytes(configs) - configsBytes(kept), "offsets");
   if (refusal !== null) return refusal;
   const value = configs.length === 0 ? null : { configs };
   turn.write([{ type: "groupConfigs", key: { groupId }, value }]);
   return { ok: true };
+}
+
+/** Members that are heard less often than their session lasts are dropped again and again. */
+function contradictionIn(consumer: GroupSettings, share: ShareConfigs): Refusal | null {
+  for (const [type, interval, session] of [
+    ["consumer", consumer.consumerHeartbeatIntervalMs, consumer.consumerSessionTimeoutMs],
+    ["share", share.heartbeatIntervalMs, share.sessionTimeoutMs],
+  ] as const) {
+    const detail = `${type}.heartbeat.interval.ms (${interval}) must be below ${type}.session.timeout.ms (${session})`;
+    if (interval >= session) return refuse("invalid_config", detail);
+  }
+  return null;
 }
 
 const shareRow = (name: string) => shareConfigRows.find((one) => one.name === name);

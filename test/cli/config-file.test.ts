@@ -85,6 +85,13 @@ describe("a file", () => {
     );
   });
 
+  test("may hold settings that are right only together", async () => {
+    const { config } = await told(
+      "[config]\ngroup.max.session.timeout.ms = 2000\ngroup.min.session.timeout.ms = 1000\n",
+    );
+    expect(config["group.max.session.timeout.ms"].value).toBe("2000");
+  });
+
   test("means its folders from where it lies", async () => {
     expect((await told('data = "kept"')).options.data.value).toBe(join(folder, "kept"));
     expect((await told('data = "/kept"')).options.data.value).toBe("/kept");

@@ -329,6 +329,17 @@ describe("configs of a group", () => {
     expect(club.refused("alterConfigs", change(session, "5"))).toBe("invalid_config");
     expect(club.refused("alterConfigs", change(session, "x"))).toBe("invalid_config");
   });
+
+  test.each(["consumer", "share"])("must let a %s member be heard within its session", (type) => {
+    const club = new Club();
+    const rarely = change(`${type}.heartbeat.interval.ms`, "45000");
+    expect(club.refused("alterConfigs", rarely)).toBe("invalid_config");
+    expect(club.refused("alterConfigs", { ...rarely, validateOnly: true })).toBe("invalid_config");
+    club.now("alterConfigs", change(`${type}.session.timeout.ms`, "45001"));
+    club.now("alterConfigs", rarely);
+    const back = change(`${type}.session.timeout.ms`, null);
+    expect(club.refused("alterConfigs", back)).toBe("invalid_config");
+  });
 });
 
 describe("classic and new members", () => {
