@@ -5,7 +5,7 @@
 
 import { signal } from "@preact/signals";
 import { useEffect, useState } from "preact/hooks";
-import { get, type Problem } from "./request.ts";
+import { send, type ApiRequest, type Problem } from "./request.ts";
 
 export interface Answer<T> {
   /** The last that came; null: none yet, or it is refused for good. */
@@ -18,31 +18,41 @@ export const changes = signal(0);
 
 /** The answer to a GET of `path`, again every `everyMs` (Infinity: only after a failure). A null path asks nothing. */
 export function useAnswer<T>(path: string | null, everyMs = 2_000): Answer<T> {
-  const [held, hold] = useState<(Answer<T> & { readonly path: string }) | null>(null);
+  const request = path === null ? null : ({ method: "GET", path } as const);
+  return useRequest(request, { everyMs, refresh: changes.value });
+}
+
+/** The same for any request that changes nothing. A new `refresh` asks again at once; a new `version` also drops the last answer. */
+export function useRequest<T>(
+  request: ApiRequest | null,
+  { everyMs = Infinity, refresh = 0, version = 0 },
+): Answer<T> {
+  const key = JSON.stringify([request, version]);
+  const [held, hold] = useState<(Answer<T> & { readonly key: string }) | null>(null);
   useEffect(() => {
     const leaving = new AbortController();
-    const poll = async (path: string): Promise<void> => {
-      let value = held?.path === path ? held.value : null;
+    const poll = async (request: ApiRequest): Promise<void> => {
+      let value = held?.key === key ? held.value : null;
       while (!leaving.signal.aborted) {
         const began = performance.now();
         let problem: Problem | null = null;
         try {
-          value = await get<T>(path, leaving.signal);
+          value = await send<T>(request, leaving.signal);
         } catch (thrown) {
           problem = thrown as Problem;
           if (!problem.retryable) value = null;
         }
         if (leaving.signal.aborted) return;
-        hold({ path, value, problem });
+        hold({ key, value, problem });
         if (everyMs === Infinity && !problem?.retryable) return;
         const restMs = Math.min(4 * (performance.now() - began), 20_000);
         await pause(problem === null ? Math.max(everyMs, restMs) : 1_000);
       }
     };
-    if (path !== null) void poll(path);
+    if (request !== null) void poll(request);
     return () => leaving.abort();
-  }, [path, changes.value]);
-  return held?.path === path ? held : { value: null, problem: null };
+  }, [key, refresh]);
+  return held?.key === key ? held : { value: null, problem: null };
 }
 
 /** Resolves after `ms`, and not while the tab is hidden. */

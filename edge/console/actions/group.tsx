@@ -2,7 +2,7 @@
 //
 // Promise: the offsets that are committed are those that the preview showed, whatever was written since.
 
-import { useEffect, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { href, integerOf } from "../address.ts";
 import { sinkOf } from "../diagnosis.ts";
 import { counted, exact } from "../format.ts";
@@ -10,8 +10,8 @@ import { ActionDialog } from "../parts/action-dialog.tsx";
 import { PartitionField, Field } from "../parts/form.tsx";
 import { pageRows, Pending, Table, type Column } from "../parts/layout.tsx";
 import { PartitionDot } from "../parts/marks.tsx";
-import { pause, useAnswer, type Answer } from "../polling.ts";
-import { send, v1, type Problem } from "../request.ts";
+import { useAnswer, useRequest } from "../polling.ts";
+import { v1 } from "../request.ts";
 import { sum } from "../series.ts";
 import type { Group, List, Topic } from "../shapes.ts";
 
@@ -71,11 +71,13 @@ export function MoveOffsets({ group }: { readonly group: Group }) {
   const path = v1(["groups", group.name, "offsets"]);
   const isComplete = topic !== "" && (field === undefined || value !== "");
   const only = partition !== "" && { partitions: [integerOf(partition)] };
-  const wanted = isComplete ? { topic, ...only, to: to(value) } : null;
+  const dryRun = isComplete
+    ? ({ method: "PATCH", path, body: { topic, ...only, to: to(value), dryRun: true } } as const)
+    : null;
   const own = group.partitions.filter((row) => row.topic === topic);
   const rows = new Map(own.map((row) => [row.partition, row]));
   // Members commit until they leave: the preview is made anew when they have.
-  const preview = useDryRun(path, wanted, group.members.length);
+  const preview = useRequest<List<Move>>(dryRun, { version: group.members.length });
   // Readers that are no members commit meanwhile. A new preview would shift twice after a lost answer.
   const moves = (preview.value?.items ?? []).map((move) => ({
     ...move,
@@ -115,28 +117,6 @@ export function MoveOffsets({ group }: { readonly group: Group }) {
       {moves.length > pageRows && <p class="cut">And {exact(moves.length - pageRows)} more.</p>}
     </ActionDialog>
   );
-}
-
-/** Never the answer to another move than this one. */
-function useDryRun(path: string, move: object | null, version: number): Answer<List<Move>> {
-  const key = JSON.stringify([move, version]);
-  const [held, hold] = useState<(Answer<List<Move>> & { readonly key: string }) | null>(null);
-  useEffect(() => {
-    const leaving = new AbortController();
-    const request = { method: "PATCH", path, body: { ...move, dryRun: true } } as const;
-    const ask = (): Promise<void> =>
-      send<List<Move>>(request, leaving.signal).then(
-        (value) => hold({ key, value, problem: null }),
-        (problem: Problem) => {
-          if (leaving.signal.aborted) return;
-          hold({ key, value: null, problem });
-          if (problem.retryable) void pause(1_000).then(ask);
-        },
-      );
-    if (move !== null) void ask();
-    return () => leaving.abort();
-  }, [key]);
-  return held?.key === key ? held : { value: null, problem: null };
 }
 
 const distanceOf = (move: Move): number => move.new - (move.old ?? move.new);
