@@ -44,8 +44,9 @@ export async function openDoors(parts: DoorParts, broker: LocalBroker) {
   let open: Served | undefined;
   try {
     const needs = { told: tls, kafka: () => kafka, jobs };
-    const { door, served: http } = await openDoor(parts, broker, needs);
+    const { door, monitoring, served: http } = await openDoor(parts, broker, needs);
     open = http;
+    await monitoring.start(http.url);
     const ports = await withRegistryPort(parts, { broker, door, http });
     open = ports;
     const served = await jobs.start(door, ports);
@@ -70,7 +71,7 @@ async function openDoor(
   parts: DoorParts,
   broker: LocalBroker,
   { told, kafka, jobs }: DoorNeeds,
-): Promise<{ readonly door: Door; readonly served: Served }> {
+): Promise<{ readonly door: Door; readonly monitoring: NodeMonitoring; readonly served: Served }> {
   const [{ createDoor }, { serve }] = await Promise.all([
     import("../../edge/server/door.ts"),
     import("../../edge/serve.ts"),
@@ -129,12 +130,11 @@ async function openDoor(
     onKafkaClient: wrongPortWarning(parts, kafka),
   });
   for (const part of Object.values(lazy)) part.start();
-  await monitoring.start(served.url);
   const stop: Served["stop"] = async (how) => {
     const closing = Object.values(lazy).map((part) => part.close(how.graceMs));
     await Promise.all([...closing, monitoring.close(), served.stop(how)]);
   };
-  return { door, served: { ...served, stop } };
+  return { door, monitoring, served: { ...served, stop } };
 }
 
 /** Kafka's protocol has no way to tell the client. It tries again and again, so the log says it once a minute. */

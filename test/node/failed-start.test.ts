@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Store } from "../../src/journal/store.ts";
 import { becomeMember } from "../../src/node/data-folder.ts";
+import { freePort } from "../../src/node/free-port.ts";
 import { startNode } from "../../src/node/node.ts";
 import { writeNotices, writeOrder } from "../../src/node/recovering.ts";
 import { Freshness } from "../../src/security/freshness.ts";
@@ -66,4 +67,14 @@ test("a start that fails while it obeys an order closes its journal", async () =
   expect(await node.catch(String)).toContain("EISDIR");
   await world.run(60_000);
   expect(world.timers).toBe(0);
+});
+
+test("a start whose monitor does not load closes its HTTP port", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "rivulet-failed-start-"));
+  using _folder = { [Symbol.dispose]: () => rmSync(dir, { recursive: true, force: true }) };
+  const http = { host: "127.0.0.1", port: await sparePort(), loopback: true };
+  const monitoring = { webhook: "no URL" };
+  const node = startNode({ storage: { dir }, version: "0.1.0", http, monitoring });
+  expect(await node.catch(String)).toContain("--alert-webhook");
+  expect(await freePort(http.host, http.port)).toBe(http.port);
 });
