@@ -29,6 +29,7 @@ import {
   uint32At,
 } from "../bytes/big-endian.ts";
 import { crc32c } from "../bytes/crc32c.ts";
+import { joinBytes } from "../bytes/join.ts";
 import { granted, refuse, type Refusal } from "../errors.ts";
 
 /** Byte positions of the header's fields, from the batch's first byte. */
@@ -132,6 +133,18 @@ export function splitBatches(bytes: Uint8Array): Uint8Array[] {
     const { at, totalBytes } = granted(one);
     return bytes.subarray(at, at + totalBytes);
   });
+}
+
+/** A copy of the batch's header before other records, owned by the caller. Its length is new; its CRC is not summed. */
+export function withRecords(
+  batch: Uint8Array,
+  records: readonly Uint8Array[],
+  attributes: number,
+): Uint8Array<ArrayBuffer> {
+  const made = joinBytes([batch.subarray(0, batchHeaderBytes), ...records]);
+  putInt32(made, field.length, made.length - bytesBeforeLength);
+  putInt16(made, field.attributes, attributes);
+  return made;
 }
 
 /** The leader's place in the log, set in place. Outside the CRC. */

@@ -111,7 +111,7 @@ export function refuseSize(found: number, maxMessageBytes: number): Refusal | nu
 
 /** What a header must not say when it comes from a client, as text, or null. */
 function clientProblem(header: BatchHeader, length: number): string | null {
-  const { recordCount, lastOffsetDelta, producerId, baseSequence } = header;
+  const { recordCount, lastOffsetDelta } = header;
   if (header.totalBytes !== length) {
     return `it must be one batch of ${length} bytes, got a first one of ${header.totalBytes}`;
   }
@@ -124,17 +124,15 @@ function clientProblem(header: BatchHeader, length: number): string | null {
   if (header.attributes >= attribute.deleteHorizon) {
     return `attribute bits 6 to 15 must be 0, got ${header.attributes}`;
   }
-  return producerProblem(producerId, baseSequence, header);
+  return producerProblem(header);
 }
 
-function producerProblem(id: number, sequence: number, header: BatchHeader): string | null {
-  if (id < 0) {
-    if (id === -1) return header.transactional ? "a transaction needs a producer id, got -1" : null;
-    return `producer id must be -1 or more, got ${id}`;
-  }
+function producerProblem(header: BatchHeader): string | null {
+  const { producerId: id, producerEpoch: epoch, baseSequence: sequence } = header;
+  if (id === -1) return header.transactional ? "a transaction needs a producer id, got -1" : null;
+  if (id < 0) return `producer id must be -1 or more, got ${id}`;
   if (sequence < 0) return `base sequence must be 0 or more for producer ${id}, got ${sequence}`;
-  if (header.producerEpoch < 0)
-    return `epoch must be 0 or more for producer ${id}, got ${header.producerEpoch}`;
+  if (epoch < 0) return `epoch must be 0 or more for producer ${id}, got ${epoch}`;
   return null;
 }
 

@@ -6,9 +6,9 @@
 // Promise: a record that stays keeps its bytes, offset and timestamp, and the batch its codec. The batch is no longer part
 // of a transaction: its marker may go, and no reader takes it for aborted. Left to others: which records stay.
 
-import { putInt16, putInt32, putInt64 } from "../bytes/big-endian.ts";
+import { putInt32, putInt64 } from "../bytes/big-endian.ts";
 import { joinBytes } from "../bytes/join.ts";
-import { attribute, batchHeaderBytes, bytesBeforeLength, field, stampCrc } from "./batch-layout.ts";
+import { attribute, batchHeaderBytes, field, stampCrc, withRecords } from "./batch-layout.ts";
 import { compress } from "./compression.ts";
 import type { RecordCursor } from "./record-iterator.ts";
 
@@ -32,9 +32,7 @@ export function filterBatch(
   const isWhole = kept.length === recordCount;
   if (isWhole && !transactional) return batch;
   const body = isWhole ? batch.subarray(batchHeaderBytes) : compress(codec!, joinBytes(kept));
-  const made = joinBytes([batch.subarray(0, batchHeaderBytes), body]);
-  putInt32(made, field.length, made.length - bytesBeforeLength);
-  putInt16(made, field.attributes, attributes & ~attribute.transactional);
+  const made = withRecords(batch, [body], attributes & ~attribute.transactional);
   putInt32(made, field.lastOffsetDelta, lastOffsetDelta);
   putInt64(made, field.maxTimestamp, maxTimestamp);
   putInt32(made, field.recordCount, kept.length);

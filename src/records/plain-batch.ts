@@ -6,18 +6,11 @@
 // Promise: offsets, timestamps and headers are the stored batch's; a part ends where the next one begins. Its CRC is not
 // summed: it never leaves the process. Left to others: unpacking (compression.ts).
 
-import { int16At, putInt16, putInt32 } from "../bytes/big-endian.ts";
+import { int16At, putInt32 } from "../bytes/big-endian.ts";
 import { freeBytes } from "../bytes/free.ts";
-import { joinBytes } from "../bytes/join.ts";
 import { VarintReader } from "../bytes/varint.ts";
 import { refuse, type Refusal } from "../errors.ts";
-import {
-  attribute,
-  batchHeaderBytes,
-  bytesBeforeLength,
-  field,
-  type BatchHeader,
-} from "./batch-layout.ts";
+import { attribute, field, withRecords, type BatchHeader } from "./batch-layout.ts";
 
 /** The stored batch with these unpacked records; a copy. */
 export function plainBatch(
@@ -25,9 +18,7 @@ export function plainBatch(
   records: readonly Uint8Array[],
   of: Pick<BatchHeader, "lastOffsetDelta" | "recordCount">,
 ): Uint8Array {
-  const batch = joinBytes([stored.subarray(0, batchHeaderBytes), ...records]);
-  putInt32(batch, field.length, batch.length - bytesBeforeLength);
-  putInt16(batch, field.attributes, int16At(stored, field.attributes) & ~attribute.codec);
+  const batch = withRecords(stored, records, int16At(stored, field.attributes) & ~attribute.codec);
   putInt32(batch, field.lastOffsetDelta, of.lastOffsetDelta);
   putInt32(batch, field.recordCount, of.recordCount);
   return batch;

@@ -3,16 +3,15 @@
 // Promise: records, producer, sequence and timestamps stay as they are; length, codec and CRC are new. Left to others: whether
 // the records are good (batch-validator.ts), which thread does it (src/partition/large-batches.ts).
 
-import { int16At, putInt16, putInt32 } from "../bytes/big-endian.ts";
-import { joinBytes } from "../bytes/join.ts";
+import { int16At } from "../bytes/big-endian.ts";
 import type { Refusal } from "../errors.ts";
 import {
   attribute,
   batchHeaderBytes,
-  bytesBeforeLength,
   codecNumbers,
   field,
   stampCrc,
+  withRecords,
   type Codec,
 } from "./batch-layout.ts";
 import { compress, decompress } from "./compression.ts";
@@ -24,11 +23,8 @@ export function recodeBatch(
 ): Uint8Array<ArrayBuffer> | Refusal {
   const records = decompress(of.from, bytes.subarray(batchHeaderBytes), of.decodedBytesMax);
   if (!(records instanceof Uint8Array)) return records;
-  const header = bytes.subarray(0, batchHeaderBytes);
-  const batch = joinBytes([header, compress(of.to, records)]);
   const attributes = int16At(bytes, field.attributes) & ~attribute.codec;
-  putInt32(batch, field.length, batch.length - bytesBeforeLength);
-  putInt16(batch, field.attributes, attributes | codecNumbers[of.to]);
+  const batch = withRecords(bytes, [compress(of.to, records)], attributes | codecNumbers[of.to]);
   stampCrc(batch, 0);
   return batch;
 }
