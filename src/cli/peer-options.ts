@@ -1,7 +1,7 @@
 // The options of a cluster, checked together: what a node needs to talk to others, or what is missing.
 //
 // Promise: a peer port that others can reach is never open to whoever finds it; an option that would do nothing is
-// refused; files are read once, and nothing is listened on. Left to others: joining (node/join.ts), the port itself
+// refused; files are read once, and nothing is listened on. Left to others: joining (node/joining.ts), the port itself
 // (src/transport), its certificates (start-tls.ts).
 
 import { isWildcard, parseAddress, type Address } from "../address.ts";

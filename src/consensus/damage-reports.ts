@@ -9,7 +9,7 @@
 // names the replica from the moment it is found until they are on the disk, and then it is told. Left to others: where they
 // are kept (the owner); replacing and dropping the replica, and neither while it is unkept (cluster, broker).
 
-import { Fault } from "../errors.ts";
+import { Fault, messageOf } from "../errors.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
 import type { LocalReplicaId } from "../quantities.ts";
 import type { World } from "../world.ts";
@@ -129,7 +129,7 @@ export class DamageReports {
       await keepRecords({ journal, keep: keep!, kept }, journal.state(replica), range);
     } catch (thrown) {
       const isNews = keeping.failure === null;
-      keeping.failure = thrown instanceof Error ? thrown.message : String(thrown);
+      keeping.failure = messageOf(thrown);
       const words = `It stays on this disk until the records that only it has can be set aside (${keeping.failure})`;
       if (isNews) this.#tell(withWords(damaged, words));
       world.setTimer(retryMs, () => {

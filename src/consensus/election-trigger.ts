@@ -130,8 +130,7 @@ export class ElectionTrigger {
     return core.promotable() ? this.#pace(former) : null;
   }
 
-  /** A node is heard again: the replica's rank where it knows no leader and hears a quorum now; null: nothing follows.
-   *  */
+  /** A node is heard again: the replica's rank where it knows no leader and hears a quorum now; null: nothing follows. */
   nodeHeard(): number | null {
     const { node } = this.#parts.driver;
     if (node === null || !isAsking(node) || !node.core.promotable()) return null;

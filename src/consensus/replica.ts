@@ -147,8 +147,7 @@ export interface StateMachine {
   /** A state that is kept outside the journal, for a sole voter whose saved one is damaged. Null: there is none. */
   readCopy?(): CopiedState | null;
   /** The state at the last applied entry, frozen: its parts, of at most limits.statePartBytesMax, are made when they
-   *  are asked for, while further entries are applied. Walked once. (state-parts.ts has both for a state of one piece.)
-   *  */
+   *  are asked for, while further entries are applied. Walked once. (state-parts.ts has both for a state of one piece.) */
   snapshot(): Iterable<Uint8Array>;
   /** Role or term changed. As leader, proposals of conditions wait until the replica's own no-op is applied
    *  (`ready()`), so that the state holds everything committed before. */

@@ -58,8 +58,7 @@ export function* partsToStore(
   }
 }
 
-/** Reads part 0; `rest` is a view of the machine's bytes in it. Throws storage_damaged for a version that is unknown.
- *  */
+/** Reads part 0; `rest` is a view of the machine's bytes in it. Throws storage_damaged for a version that is unknown. */
 export function openFirst(bytes: Uint8Array): {
   readonly logStart: LogStart;
   readonly rest: Uint8Array;

@@ -10,7 +10,7 @@ import type { Jobs } from "../jobs/job.ts";
 import { LogQuota } from "../log-quota.ts";
 import { schemasTopic } from "../registry/topic.ts";
 import type { Security } from "../security/security.ts";
-import { doorConnectionsMax } from "../sockets/connections-max.ts";
+import { doorConnectionsMax, sidePortConnectionsMax } from "../sockets/connections-max.ts";
 import { NodeJobs, type OwnPort } from "./jobs.ts";
 import type { KafkaPort } from "./kafka-port.ts";
 import { rememberPort } from "./known-kafka-port.ts";
@@ -157,13 +157,11 @@ async function withRegistryPort(
   if (registry === null) return { ...http, registry: http.url + registryPath };
   const { openRegistryPort } = await import("./registry-port.ts");
   const hasSchemas = broker.topics.named(schemasTopic) !== null;
-  // The two doors have most of the process's descriptors.
-  const connectionsMax = Math.ceil(doorConnectionsMax(settings).http / 8);
   const own = await openRegistryPort(registry, {
     door,
     tls,
     proxies,
-    connectionsMax,
+    connectionsMax: sidePortConnectionsMax(settings),
     dir,
     hasSchemas,
     world,

@@ -16,7 +16,7 @@ import { Fault } from "../errors.ts";
 import type { ClusterJobs } from "../jobs/cluster-jobs.ts";
 import { jobVerb } from "../jobs/messages.ts";
 import type { Security } from "../security/security.ts";
-import { doorConnectionsMax } from "../sockets/connections-max.ts";
+import { sidePortConnectionsMax } from "../sockets/connections-max.ts";
 import { jobOptions } from "../options/job.ts";
 import { topicUse } from "./lazy-parts.ts";
 import { Lazy } from "./lazy.ts";
@@ -141,12 +141,10 @@ export class NodeJobs {
   async #serve(place: Omit<ServeOptions, "door" | "world">, answer: Answer): Promise<Served> {
     const { serve } = await import("../../edge/serve.ts");
     const { world, options } = this.#parts;
-    // The two doors have most of the process's descriptors.
-    const connectionsMax = Math.ceil(doorConnectionsMax(options.settings).http / 8);
     return await serve({
       ...place,
       world,
-      connectionsMax,
+      connectionsMax: sidePortConnectionsMax(options.settings),
       door: { answer, close: () => undefined },
     });
   }

@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { isUntrusted } from "../../edge/client/attempt.ts";
 import { connect, RivuletError, type Fetch } from "../../edge/client/client.ts";
 import { parseAddress } from "../address.ts";
-import { codes, Fault, messageOf } from "../errors.ts";
+import { codes, Fault, fetchMessageOf } from "../errors.ts";
 import type { JoinAnswer, JoinRequest } from "../cluster/membership.ts";
 import { abortAfter, sleep, type World } from "../world.ts";
 import { readOrNull, writeWhole } from "./data-folder.ts";
@@ -208,8 +208,7 @@ async function askForCluster(
     signal.throwIfAborted();
     return { ...(told as object | null), status: response.status };
   } catch (cause) {
-    // Bun adds advice for whoever wrote the fetch() call.
-    const [why] = messageOf(cause).split(". For more information");
+    const why = fetchMessageOf(cause);
     const hint = cause instanceof RivuletError ? hintFor(url, cause) : "";
     throw new Fault("node_unreachable", `No answer from ${url} (${why})${hint}`, { cause });
   }

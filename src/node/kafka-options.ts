@@ -12,8 +12,7 @@ export interface KafkaOptions {
   readonly gateway?: { readonly host: string; readonly port: number } | null;
   /** Nobody asked for this very port: when it is taken, the next free one is. */
   readonly isMovable: boolean;
-  /** Clients know the node by this port: it moves on from whoever has it, but never from another Kafka. Left out: false.
-   *  */
+  /** Clients know the node by this port: it moves on from whoever has it, but never from another Kafka. Left out: false. */
   readonly isKnown?: boolean;
   /** The cluster has been told this port, so no other is bound. Left out: false. */
   readonly isTold?: boolean;

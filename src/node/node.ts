@@ -112,8 +112,7 @@ export interface NodeOptions extends Pick<BrokerOptions, "tier"> {
   readonly corsOrigins?: readonly string[];
   /** Names for which the door answers, beside those that nobody else can have. */
   readonly hosts?: readonly string[];
-  /** "full": what is acknowledged is on the disk. "os": in the operating system's hands; only for a node that is alone.
-   *  */
+  /** "full": what is acknowledged is on the disk. "os": in the operating system's hands; only for a node that is alone. */
   readonly durability?: "full" | "os";
   /** Go on with what is left, should the newest flat file be lost (accept-loss.ts). */
   readonly acceptLoss?: boolean;

@@ -14,7 +14,7 @@ import { createSlabPool } from "../bytes/slab-pool.ts";
 import { holesIn, lostOffsets, type OffsetRange } from "../cluster/holes.ts";
 import { placeOf } from "../cluster/initial-members.ts";
 import { pageAt } from "../consensus/keep-records.ts";
-import { Fault } from "../errors.ts";
+import { Fault, granted } from "../errors.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
 import { damageAt } from "../journal/lost-entries.ts";
 import { openJournal } from "../journal/open-journal.ts";
@@ -133,8 +133,7 @@ function* recordsIn(
 ): Generator<RecordJson> {
   const options = { decodedBytesMax: limits.decodedBytesMax, fromOffset: offset };
   for (const header of eachBatch(batches)) {
-    const cursor = header.ok ? openInspected(batches, header, options) : header;
-    if (!cursor.ok) throw new Fault(cursor.code, cursor.detail);
+    const cursor = granted(openInspected(batches, granted(header), options));
     while (!cursor.batch.control && cursor.next())
       if (cursor.timestamp >= since)
         yield JSON.parse(recordText(cursor, { topic, partition }, "auto")) as RecordJson;

@@ -242,8 +242,7 @@ export class PartitionState {
     return bytes;
   }
 
-  /** Becomes what the snapshot says, whatever it was before. Throws storage_damaged for a snapshot of a newer version.
-   *  */
+  /** Becomes what the snapshot says, whatever it was before. Throws storage_damaged for a snapshot of a newer version. */
   restore(bytes: Uint8Array): void {
     const state = unpack(bytes) as PartitionSnapshot;
     if (!Object.values<number>(snapshotVersions).includes(state.v)) {

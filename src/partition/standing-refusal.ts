@@ -18,8 +18,7 @@ export function stands({ members }: Replica, { code }: Refusal): boolean {
   return codes[code].retryable || members.voters.length === 1;
 }
 
-/** The answer, or a retryable refusal where this replica leads no longer. Cost: a round trip, shared by all of one turn.
- *  */
+/** The answer, or a retryable refusal where this replica leads no longer. Cost: a round trip, shared by all of one turn. */
 export async function confirmed<T>(replica: Replica, answer: T): Promise<T | Refusal> {
   const { term } = replica.role;
   const barrier = await replica.readBarrier(askMsMax);

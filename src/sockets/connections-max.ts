@@ -14,6 +14,10 @@ export function doorConnectionsMax(
   return { kafka, http: bounded(Math.min(descriptors / 2, shared - kafka)) };
 }
 
+/** Of each further HTTP port, as the registry's: the two doors have most of the descriptors. */
+export const sidePortConnectionsMax = (settings?: Readonly<Record<string, string>>): number =>
+  Math.ceil(doorConnectionsMax(settings).http / 8);
+
 /** A share (0 to 1) of the descriptors that the process may have. */
 export function connectionsMax(share: number): number {
   return bounded(descriptorsMax() * share);

@@ -59,8 +59,7 @@ interface Written {
   chunk: Uint8Array | null;
 }
 
-/** A lane fills no more than this in one turn: a full window of bulk would keep a heartbeat waiting for milliseconds.
- *  */
+/** A lane fills no more than this in one turn: a full window of bulk would keep a heartbeat waiting for milliseconds. */
 const turnBytesMax = 128 * 1024;
 /** Bytes that are acknowledged later than this stood in a queue: no trip takes so long. */
 const lateMs = 1_000;

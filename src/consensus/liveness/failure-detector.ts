@@ -21,8 +21,7 @@ export const heartbeatMs = 150;
 export const silentMs = timeoutMs("silence");
 /** Longer than any silence that is waited out, shorter than clocks may differ. */
 const recentMsMax = 30_000;
-/** Differing sums must last this many heartbeats before they are asked about: leaders change while heartbeats travel.
- *  */
+/** Differing sums must last this many heartbeats before they are asked about: leaders change while heartbeats travel. */
 const differingBeatsMin = 2;
 /** Heartbeats between two questions of which the second has nothing new to ask. */
 const questionBeatsMax = 32;
