@@ -5,7 +5,6 @@
 
 import type { FetchedPartition, Isolation } from "../../src/broker/broker.ts";
 import { Fault } from "../../src/errors.ts";
-import { limits } from "../../src/limits.ts";
 import { baseOffsetAt, batchHeaderBytes, nextOffsetAt } from "../../src/records/batch-layout.ts";
 import { isTransactionData } from "../../src/records/control-batch.ts";
 import {
@@ -98,8 +97,7 @@ export class RecordReader {
   #open(): RecordCursor | null {
     const bytes = this.fetched.batches[this.#batch];
     if (bytes === undefined) return null;
-    const { decodedBytesMax } = limits;
-    const cursor = openRecords(bytes, 0, { decodedBytesMax, fromOffset: this.next });
+    const cursor = openRecords(bytes, 0, { fromOffset: this.next });
     if (!(cursor.ok && "batch" in cursor)) {
       const { detail } = cursor;
       throw new Fault("storage_damaged", `Cannot read partition ${this.partition}: ${detail}`);

@@ -7,7 +7,6 @@
 import { decodeUtf8, encodeUtf8 } from "../bytes/unicode.ts";
 import { Fault, faultOf, granted } from "../errors.ts";
 import { confirmRight, givenUp, hasCallerLeft, releaseCaller } from "../leaving.ts";
-import { limits } from "../limits.ts";
 import { isControlAt } from "../records/control-batch.ts";
 import { isLossAt } from "../records/loss-batch.ts";
 import { openRecords } from "../records/record-iterator.ts";
@@ -260,9 +259,7 @@ export function recordsIn(batches: readonly Uint8Array[], fromOffset: number) {
   const losses = [];
   let next = fromOffset;
   for (const bytes of batches) {
-    const cursor = granted(
-      openRecords(bytes, 0, { decodedBytesMax: limits.decodedBytesMax, fromOffset }),
-    );
+    const cursor = granted(openRecords(bytes, 0, { fromOffset }));
     const { baseOffset, lastOffsetDelta, recordCount } = cursor.batch;
     const offset = next;
     next = baseOffset + lastOffsetDelta + 1;

@@ -448,7 +448,7 @@ function* encodedStates<T extends MachineTypes>(
 
 /** Copies: the batch is borrowed, and what a machine keeps of a record must not hold it all. */
 function recordsIn(bytes: Uint8Array, at: number): readonly LogRecord[] {
-  const cursor = openRecords(bytes, at, { decodedBytesMax: limits.decodedBytesMax });
+  const cursor = openRecords(bytes, at);
   if (!cursor.ok) throw new Fault("storage_damaged", cursor.detail);
   const records: LogRecord[] = [];
   while (cursor.next())

@@ -134,8 +134,7 @@ export class StreamLog {
       this.#checkTopic();
       let [next, count] = [from, 0];
       for (const bytes of granted(fetched.partitions[0]).batches) {
-        const options = { decodedBytesMax: limits.decodedBytesMax, fromOffset: from };
-        const records = granted(openRecords(bytes, 0, options));
+        const records = granted(openRecords(bytes, 0, { fromOffset: from }));
         while (!records.control && records.next() && records.offset < to) {
           visit(records);
           if (++count % streamLimits.messagesPerStep === 0) await step();

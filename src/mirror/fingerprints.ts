@@ -103,8 +103,7 @@ export async function lastIn(
   if (last !== null) return last;
   while (from < end) {
     const [part] = granted(await parts.broker.internals.large.plain([batch], from));
-    const open = (fromOffset: number) =>
-      granted(openRecords(part, 0, { decodedBytesMax: limits.decodedBytesMax, fromOffset }));
+    const open = (fromOffset: number) => granted(openRecords(part, 0, { fromOffset }));
     let offset = -1;
     for (const cursor = open(from); cursor.next() && cursor.offset < end;) ({ offset } = cursor);
     if (offset < 0) break;

@@ -19,7 +19,6 @@ import type { Journal, ReplicaState } from "../journal/journal.ts";
 import { damageAt } from "../journal/lost-entries.ts";
 import { openJournal } from "../journal/open-journal.ts";
 import { closeStore } from "../journal/store.ts";
-import { limits } from "../limits.ts";
 import { hasJournal } from "./former-data.ts";
 import { openStorage } from "./storage.ts";
 import { topicNames } from "./topic-names.ts";
@@ -131,9 +130,8 @@ function* recordsIn(
   partition: number,
   { topic, offset, since }: Wanted,
 ): Generator<RecordJson> {
-  const options = { decodedBytesMax: limits.decodedBytesMax, fromOffset: offset };
   for (const header of eachBatch(batches)) {
-    const cursor = granted(openInspected(batches, granted(header), options));
+    const cursor = granted(openInspected(batches, granted(header), { fromOffset: offset }));
     while (!cursor.batch.control && cursor.next())
       if (cursor.timestamp >= since)
         yield JSON.parse(recordText(cursor, { topic, partition }, "auto")) as RecordJson;

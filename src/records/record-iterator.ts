@@ -8,6 +8,7 @@
 import { decodeUtf8Cheaply } from "../bytes/unicode.ts";
 import { VarintReader } from "../bytes/varint.ts";
 import { Fault, refuse, type Refusal } from "../errors.ts";
+import { limits } from "../limits.ts";
 import type { RecordHeader } from "./batch-builder.ts";
 import { batchHeaderBytes, inspectBatch, type BatchHeader } from "./batch-layout.ts";
 import { decompress } from "./compression.ts";
@@ -16,8 +17,8 @@ import { decompress } from "./compression.ts";
 const recordBytesMin = 7;
 
 export interface ReadOptions {
-  /** Limit of the records section after decompression. */
-  readonly decodedBytesMax: number;
+  /** Limit of the records section after decompression; left out: limits.decodedBytesMax. */
+  readonly decodedBytesMax?: number;
   /** Records below this offset are passed over. */
   readonly fromOffset?: number;
 }
@@ -50,7 +51,7 @@ export type DecodedParts = Partial<
 export function openRecords(
   bytes: Uint8Array,
   at: number,
-  options: ReadOptions,
+  options: ReadOptions = {},
 ): RecordCursor | Refusal {
   const header = inspectBatch(bytes, at);
   return header.ok ? openInspected(bytes, header, options) : header;
@@ -67,7 +68,7 @@ export function openInspected(
     return refuse("unsupported_compression_type", detail);
   }
   const stored = bytes.subarray(header.at + batchHeaderBytes, header.at + header.totalBytes);
-  const plain = decompress(header.codec, stored, options.decodedBytesMax);
+  const plain = decompress(header.codec, stored, options.decodedBytesMax ?? limits.decodedBytesMax);
   if (!(plain instanceof Uint8Array)) return plain;
   if (header.recordCount * recordBytesMin > plain.length) {
     const detail = `Cannot read records: ${plain.length} bytes cannot hold ${header.recordCount} of them`;

@@ -4,7 +4,6 @@
 
 import type { Broker, RecordVerbs } from "../broker/broker.ts";
 import { Fault, granted, isDamaged } from "../errors.ts";
-import { limits } from "../limits.ts";
 import { baseOffsetAt, nextOffsetAt } from "../records/batch-layout.ts";
 import { openRecords, type RecordCursor } from "../records/record-iterator.ts";
 import type { Catalog, Stream } from "./catalog.ts";
@@ -176,10 +175,9 @@ function walk(
   fromOffset: number,
   take: (cursor: RecordCursor) => boolean,
 ): number {
-  const { decodedBytesMax } = limits;
   let next = fromOffset;
   for (const bytes of batches) {
-    const cursor = granted(openRecords(bytes, 0, { decodedBytesMax, fromOffset }));
+    const cursor = granted(openRecords(bytes, 0, { fromOffset }));
     while (!cursor.control && cursor.next()) if (!take(cursor)) return cursor.offset;
     next = Math.max(next, nextOffsetAt(bytes, 0));
   }

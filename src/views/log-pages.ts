@@ -3,7 +3,6 @@
 import { catchUpWith } from "../broker/late-metadata.ts";
 import type { Broker, TopicView } from "../broker/broker.ts";
 import { Fault, granted } from "../errors.ts";
-import { limits } from "../limits.ts";
 import { nextOffsetAt } from "../records/batch-layout.ts";
 import { isControlAt } from "../records/control-batch.ts";
 import { openRecords } from "../records/record-iterator.ts";
@@ -112,9 +111,7 @@ function recordsIn(
   let nextOffset = fromOffset;
   for (const borrowed of batches) {
     const bytes = new Uint8Array(borrowed);
-    const cursor = granted(
-      openRecords(bytes, 0, { decodedBytesMax: limits.decodedBytesMax, fromOffset }),
-    );
+    const cursor = granted(openRecords(bytes, 0, { fromOffset }));
     nextOffset = cursor.batch.baseOffset + cursor.batch.lastOffsetDelta + 1;
     if (isControlAt(bytes, 0)) continue;
     while (cursor.next())

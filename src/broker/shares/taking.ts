@@ -7,7 +7,6 @@
 import { lengthOf } from "../../bytes/join.ts";
 import { murmur2 } from "../../bytes/murmur2.ts";
 import { granted, refusalOf, type Refusal } from "../../errors.ts";
-import { limits } from "../../limits.ts";
 import { AbortedTransactions } from "../../partition/aborted-transactions.ts";
 import type { LargeBatches } from "../../partition/large-batches.ts";
 import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../../records/batch-layout.ts";
@@ -213,5 +212,5 @@ async function ownTurn(world: World): Promise<() => void> {
 
 /** Throws for a batch that is damaged. */
 export function recordsIn(batch: Uint8Array): RecordCursor {
-  return granted(openRecords(batch, 0, { decodedBytesMax: limits.decodedBytesMax }));
+  return granted(openRecords(batch, 0));
 }
