@@ -42,6 +42,15 @@ export function objectFrom<T>(entries: Iterable<readonly [string, T]>): Members<
 /** As JSON.parse(), for readers of known names: numeric ones are changed. */
 export const parseKnownNames = (json: string): unknown => JSON.parse(marked(json));
 
+/** parseKnownNames() of somebody's answer; what is no JSON object has no members. */
+export function membersIn(json: string): Readonly<Members<unknown>> {
+  try {
+    return Object(parseKnownNames(json)) as Members<unknown>;
+  } catch {
+    return {};
+  }
+}
+
 /** As JSON.parse(), but `revive` must not go by names. Throws RangeError for thousands of levels. */
 export function parseAnyNames(json: string, revive?: Reviver): unknown {
   if (!hasNumericNames(json)) return JSON.parse(json, revive);

@@ -3,7 +3,7 @@
 // Promise: each step is in the catalog before it is taken, so the next leader goes on where this one died. A wake is told at
 // least once. Left to others: when to look (durable-streams.ts), what workers answer (subscriptions.ts).
 
-import { parseKnownNames } from "../bytes/numeric-names.ts";
+import { membersIn } from "../bytes/numeric-names.ts";
 import { encodeUtf8 } from "../bytes/unicode.ts";
 import { messageOf } from "../errors.ts";
 import type { Outbound } from "../outbound.ts";
@@ -155,7 +155,7 @@ export class Waker {
     const headers = { "content-type": "application/json", "webhook-signature": signature };
     const { status, text } = await outbound.send(new URL(url), { method: "POST", headers, body });
     if (status < 200 || status > 299) throw new Error(`Its webhook answers ${status}`);
-    return saysDone(text) ? links : "told";
+    return membersIn(text)["done"] === true ? links : "told";
   }
 
   async #announce(subscription: Subscription, { to, about }: { to: string; about: string }) {
@@ -169,13 +169,5 @@ export class Waker {
     const append = { values: [encodeUtf8(text)], producer: null, seq: null, closes: false };
     if ((await streams.append(stream, append)).kind !== "written")
       throw new Error(`The stream ${to} is closed`);
-  }
-}
-
-function saysDone(text: string): boolean {
-  try {
-    return (parseKnownNames(text) as { done?: unknown } | null)?.done === true;
-  } catch {
-    return false;
   }
 }

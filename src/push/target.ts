@@ -2,7 +2,7 @@
 //
 // Left to others: which addresses may be called (outbound.ts), what an answer means (verdict.ts).
 
-import { parseKnownNames } from "../bytes/numeric-names.ts";
+import { membersIn } from "../bytes/numeric-names.ts";
 import { encodeUtf8 } from "../bytes/unicode.ts";
 import { OutboundError, type Outbound } from "../outbound.ts";
 import { unseal } from "../sealed-secrets.ts";
@@ -124,15 +124,8 @@ export class Target {
 
 function errorIn({ status, text }: { readonly status: number; readonly text: string }): string {
   if (status >= 300 && status < 400) return "Redirects are not followed";
+  const { error } = membersIn(text);
+  const told = typeof error === "string" ? error : text;
   // Through bytes: a slice would keep the whole answer alive.
-  return new TextDecoder().decode(encodeUtf8((errorMember(text) ?? text).slice(0, errorCharsMax)));
-}
-
-function errorMember(text: string): string | null {
-  try {
-    const { error } = parseKnownNames(text) as { readonly error?: unknown };
-    return typeof error === "string" ? error : null;
-  } catch {
-    return null;
-  }
+  return new TextDecoder().decode(encodeUtf8(told.slice(0, errorCharsMax)));
 }
