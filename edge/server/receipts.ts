@@ -15,7 +15,7 @@ export function receiptText(partition: number, offset: number, timestamp: number
 export function timestampOf(appended: Appended, record: RecordInput): number {
   const { logAppendTime, duplicate, maxTimestamp } = appended;
   if (logAppendTime >= 0) return logAppendTime;
-  return duplicate && !record.dated ? (maxTimestamp ?? record.timestamp) : record.timestamp;
+  return duplicate && !record.dated ? maxTimestamp : record.timestamp;
 }
 
 /** How many are older than the topic keeps any: they are gone with its next round of retention, of which whoever copies an

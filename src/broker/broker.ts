@@ -21,6 +21,7 @@ import type { LevelRange, Levels } from "../levels.ts";
 import type { BrokerStatus } from "./broker-status.ts";
 import type {
   Acks,
+  AppendedBatch,
   Conditions,
   Idempotency,
   Isolation,
@@ -36,7 +37,7 @@ import type { MovingPartition, WantedReplicas } from "./reassignments.ts";
 import type { Registry } from "./registry/registry.ts";
 import type { ShareVerbs } from "./shares.ts";
 import type { StatsVerbs } from "./stats.ts";
-import type { InTransaction, TransactionVerbs } from "./transactions.ts";
+import type { InTransaction, TopicPartition, TransactionVerbs } from "./transactions.ts";
 import type { SchemaSettings } from "../cluster/topic-settings.ts";
 
 export { readEnd } from "../partition/append.ts";
@@ -169,24 +170,8 @@ export interface ProduceRequest {
   readonly internal?: true;
 }
 
-export interface Appended {
-  readonly ok: true;
+export interface Appended extends Omit<AppendedBatch, "leaderAck"> {
   readonly partition: number;
-  readonly baseOffset: number;
-  readonly recordCount: number;
-  /** Append time when the topic is LogAppendTime, else -1 (the record's own timestamp stands). */
-  readonly logAppendTime: number;
-  /** Largest record timestamp of the batch as it was first written: with `duplicate`, what the first answer said of
-   *  records that brought no timestamp. */
-  readonly maxTimestamp?: number;
-  readonly leaderEpoch: number;
-  readonly logStartOffset: number;
-  /** Answered from memory of an earlier request (idempotency key or producer sequence). */
-  readonly duplicate: boolean;
-  /** When the idempotency key is forgotten at the latest, ms since the epoch; null without a key. */
-  readonly idempotencyExpires: number | null;
-  /** With acks=all-regions: the regions that have it. */
-  readonly reached?: readonly string[];
 }
 
 export interface ReplicaAge {
@@ -221,6 +206,8 @@ export interface FoundOffset {
    *  epoch first: behind a commit with too late a one, librdkafka and franz-go commit none of those records. */
   readonly leaderEpoch: number;
 }
+
+export type Found = FoundOffset | (Refusal & { readonly partition: number });
 
 export interface PartitionBounds {
   readonly partition: number;
@@ -325,7 +312,7 @@ export interface ClusterStatus {
 }
 
 /** A partition's log, or the controller's. */
-export type LogPlace = "controller" | { readonly topic: string; readonly partition: number };
+export type LogPlace = "controller" | TopicPartition;
 
 export interface PartitionLeader {
   readonly nodeId: number;
@@ -438,10 +425,7 @@ export interface RecordVerbs extends FollowingVerbs, OnlineVerbs {
    *  the node stops, or as many wait as it lets wait. */
   fetch(request: FetchRequest): Promise<FetchResponse | Refusal>;
   /** In the order asked for. */
-  listOffsets(
-    wanted: readonly WantedOffset[],
-    options?: OffsetsQuery,
-  ): Promise<readonly (FoundOffset | (Refusal & { readonly partition: number }))[]>;
+  listOffsets(wanted: readonly WantedOffset[], options?: OffsetsQuery): Promise<readonly Found[]>;
   /** For whoever has seen this much of a topic, at whichever node: how a read here must be done to show no less, as it
    *  was asked for or linearizable. The value itself when this node has it all, else after a bounded wait. Refuses
    *  session_ahead_of_log when the leader's log has less, and as reads do. */

@@ -280,14 +280,9 @@ const alone: Calls = {
 type Listen = (listener: (change: Change) => void) => void;
 
 /** The controller tells of changes from the first replayed command on; topics exist when the replay is over. */
-async function openController(of: {
-  readonly world: World;
-  readonly journal: Journal;
-  readonly nodeId: number;
-  readonly host: ReplicaHost;
-  readonly access: PeerAccess | null;
-  readonly options: BrokerOptions;
-}): Promise<{ readonly controller: Controller; readonly listen: Listen }> {
+async function openController(
+  of: StartingNode & Pick<Needs, "host" | "options"> & { readonly access: PeerAccess | null },
+): Promise<{ readonly controller: Controller; readonly listen: Listen }> {
   const { world, nodeId, host, access } = of;
   const listeners: ((change: Change) => void)[] = [];
   const listen: Listen = (listener) => void listeners.push(listener);

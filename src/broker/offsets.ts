@@ -7,7 +7,7 @@ import { refuse, type Code, type Refusal } from "../errors.ts";
 import { within, type World } from "../world.ts";
 import type { Assignments } from "./assignments.ts";
 import type {
-  FoundOffset,
+  Found,
   OffsetsQuery,
   PartitionBounds,
   ReadConsistency,
@@ -24,8 +24,6 @@ import { lags } from "./regions/regions.ts";
 import { verbs } from "./partition-verbs.ts";
 import { unknownPartition, unknownTopic } from "./unknown-names.ts";
 import type { Topic, Topics } from "./topics.ts";
-
-export type Found = FoundOffset | (Refusal & { readonly partition: number });
 
 /** By log id. */
 type KnownBounds = ReadonlyMap<string, { readonly bounds: LogBounds }>;

@@ -5,7 +5,6 @@
 // Objects are deleted beside the rounds: those of a large topic take hours, in which the disks would fill up.
 // Left to others: the steps (tier/partition-tiering.ts).
 
-import type { Controller } from "../cluster/controller.ts";
 import { placeOf } from "../cluster/initial-members.ts";
 import { rulesOf } from "../cluster/placement-rules.ts";
 import { isTiered } from "../cluster/tier-settings.ts";
@@ -18,26 +17,21 @@ import { Buckets, type BucketsParts } from "../tier/buckets.ts";
 import { PartitionTiering, type TieringParts } from "../tier/partition-tiering.ts";
 import { TierReader } from "../tier/tier-reader.ts";
 import type { Timer } from "../world.ts";
-import type { PartitionLogs } from "./partition-logs.ts";
-import type { CleanupDefaults } from "./cleanup-defaults.ts";
-import { keepOf } from "./retention.ts";
-import type { Sessions } from "./sessions.ts";
+import { keepOf, type RetentionParts } from "./retention.ts";
 import type { BrokerTier } from "./tiering.ts";
-import type { Topic, Topics } from "./topics.ts";
+import type { Topic } from "./topics.ts";
 
 /** Each holds an object in memory, up to three times. */
 const partitionsAtOnce = 4;
 /** Records that do not fill an object are uploaded at this age. */
 const uploadAfterMs = 24 * 3_600_000;
 
-export interface RoundsParts extends TieringParts, Pick<BucketsParts, "recovery" | "reachable"> {
-  readonly nodeId: number;
+export interface RoundsParts
+  extends
+    TieringParts,
+    Omit<RetentionParts, "settings">,
+    Pick<BucketsParts, "recovery" | "reachable"> {
   readonly intervalMs: number;
-  readonly controller: Controller;
-  readonly sessions: Pick<Sessions, "catchUp">;
-  readonly defaults: Pick<CleanupDefaults, "compare" | "allows">;
-  readonly topics: Topics;
-  readonly logs: PartitionLogs;
   readonly partitions: Partitions;
   readonly host: Pick<ReplicaHost, "clock" | "levels">;
 }

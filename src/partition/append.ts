@@ -80,8 +80,9 @@ export interface AppendedBatch {
   readonly ok: true;
   readonly baseOffset: number;
   readonly recordCount: number;
+  /** Where the topic is LogAppendTime; else -1, and the records' own timestamps stand. */
   readonly logAppendTime: number;
-  /** Largest record timestamp of the batch as stored, ms. */
+  /** Largest record timestamp of the batch as stored, ms: with `duplicate`, of the first try. */
   readonly maxTimestamp: number;
   readonly leaderEpoch: number;
   readonly logStartOffset: number;
