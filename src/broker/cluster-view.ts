@@ -5,6 +5,7 @@
 
 import { addressText } from "../address.ts";
 import { controllerLogId, type Controller } from "../cluster/controller.ts";
+import { placeOf } from "../cluster/initial-members.ts";
 import { chosenFactor, idsOf, Layout } from "../cluster/layout.ts";
 import { preferLeader } from "../cluster/leaderships.ts";
 import { upgradeHere } from "../cluster/level-rise.ts";
@@ -33,7 +34,7 @@ import type { PartitionLogs } from "./partition-logs.ts";
 import { lags, seekLeader } from "./regions/regions.ts";
 import { describeControllerCall, verbs } from "./partition-verbs.ts";
 import { reportsAwake, type Topic, type Topics } from "./topics.ts";
-import { unknownPartition, unknownTopic } from "./unknown-names.ts";
+import { unknownTopic } from "./unknown-names.ts";
 
 /** How long another node may take to tell of the controller, ms, ... */
 const askMs = 3_000;
@@ -155,14 +156,12 @@ export class ClusterView {
 
   async transferLeadership(of: LogPlace, toNode: number, order?: "kept"): Promise<Done> {
     if (of === "controller") return await this.#transferController(toNode);
-    const topic = this.#parts.topics.byName(of.topic);
-    if (topic === null) return unknownTopic(of.topic);
-    const log = topic.log(of.partition);
-    if (log === null) return unknownPartition(of.topic, of.partition);
+    const { topics, controller } = this.#parts;
+    const log = topics.logOf(of.topic, of.partition);
+    if ("ok" in log) return log;
     const moved = await this.#transferPartition(log, toNode);
     if (!moved.ok || order === "kept") return moved;
-    const { controller } = this.#parts;
-    const place = { topicId: topic.state.topicId, partition: of.partition };
+    const place = placeOf(log.logId)!;
     // Another node may just have changed which replica is preferred.
     const current = await metadataBarrier(controller, transferMs);
     const preferred = current.ok ? await preferLeader(controller, place, toNode) : current;

@@ -214,7 +214,7 @@ export class LocalBroker implements Broker {
       term: controller.term,
       ready: reason === null,
       storageFull: this.#parts.journal.healthState === "full",
-      readyForReads: this.#unreadable() === null && !controller.state.removedNodes.has(nodeId),
+      readyForReads: this.#unreadable() === null && !this.cluster.isRemoved(),
       region: this.#parts.logs.regions.map.own,
       reason,
       topics: topics.count,
@@ -290,7 +290,7 @@ export class LocalBroker implements Broker {
   warnings(): readonly string[] {
     const { host, journal, logs, controller } = this.#parts;
     // What it knows is out of date, and its advice would be taken to a healthy cluster.
-    if (controller.state.removedNodes.has(this.#parts.nodeId)) return [];
+    if (this.cluster.isRemoved()) return [];
     const { fault } = host.clock;
     const clock = fault === null ? [] : [`${fault}: nothing expires by it`];
     return [
@@ -320,7 +320,7 @@ export class LocalBroker implements Broker {
   }
 
   #unready(): string | null {
-    const { journal, host, controller, nodeId, logs } = this.#parts;
+    const { journal, host, controller, logs } = this.#parts;
     const { state, detail } = journal.health();
     const reason =
       this.#unreadable() ??
@@ -328,8 +328,7 @@ export class LocalBroker implements Broker {
       logs.regions.cutOff.of(controller.replica)?.detail ??
       host.unfit;
     if (reason !== null) return reason;
-    const isMember = !controller.state.removedNodes.has(nodeId);
-    if (controller.ready && isMember) return null;
+    if (controller.ready && !this.cluster.isRemoved()) return null;
     // Nobody else would: the next command may be far away.
     controller.recover();
     return this.#parts.disconnectReason() ?? this.#parts.cluster.noLeaderReason(fullPeers(host));
