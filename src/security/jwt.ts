@@ -8,7 +8,9 @@ import type { JWK, JWTPayload, JWTVerifyGetKey } from "jose";
 import { hasNumericNames, parseAnyNames, parseKnownNames } from "../bytes/numeric-names.ts";
 import { decodeUtf8 } from "../bytes/unicode.ts";
 import { refuse, type Refusal } from "../errors.ts";
+import { loadLate } from "../late-load.ts";
 import { tokenTimes } from "../token-times.ts";
+import type { World } from "../world.ts";
 
 export interface Verified {
   readonly ok: true;
@@ -24,7 +26,7 @@ interface Wanted {
   readonly issuer: string;
   readonly audience: string;
   readonly ttlMsMax: number;
-  readonly now: number;
+  readonly world: World;
 }
 
 export const wrongToken = refuse(
@@ -44,6 +46,10 @@ const asymmetric = [
   ...edwards,
   ...["RS", "PS", "ES"].flatMap((kind) => [256, 384, 512].map((bits) => `${kind}${bits}`)),
 ];
+
+let jose: Promise<typeof import("jose")> | undefined;
+/** The first call waits for file descriptors: a load that fails would refuse all tokens until a restart. */
+export const loadJose = (world: World) => (jose ??= loadLate(world, () => import("jose")));
 
 export const jwkOf = (x: string): JWK => ({ kty: "OKP", crv: "Ed25519", x });
 
@@ -68,9 +74,10 @@ export function peekJwt(text: string): {
 /** `wrongToken` itself where the signature is not the key's. Never rejects. */
 export async function verifyJwt(
   text: string,
-  { key, issuer, audience, ttlMsMax, now }: Wanted,
+  { key, issuer, audience, ttlMsMax, world }: Wanted,
 ): Promise<Verified | Refusal> {
-  const { compactVerify, UnsecuredJWT, errors } = await import("jose");
+  const { compactVerify, UnsecuredJWT, errors } = await loadJose(world);
+  const now = world.now();
   try {
     const { payload, protectedHeader } = await compactVerify(
       text,

@@ -11,6 +11,7 @@ import { parseKnownNames } from "../bytes/numeric-names.ts";
 import { fetchMessageOf, refuse, type Refusal } from "../errors.ts";
 import { withPlainAnswer } from "../plain-answers.ts";
 import type { World } from "../world.ts";
+import { loadJose } from "./jwt.ts";
 
 const refreshMsMin = 30_000;
 /** A key that the provider has withdrawn verifies nothing after this. */
@@ -94,7 +95,7 @@ export class OidcClient {
       ok: true,
       authorizationUrl: safeUrl(about["authorization_endpoint"]),
       tokenUrl: safeUrl(about["token_endpoint"]),
-      keys: (await import("jose")).createLocalJWKSet(set),
+      keys: (await loadJose(this.#world)).createLocalJWKSet(set),
       keyIds: new Map(set.keys.map(({ kid, n, x }) => [`${kid} ${n ?? x}`, kid])),
       fetchedAt: this.#world.now(),
     };

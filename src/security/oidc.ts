@@ -109,12 +109,12 @@ export class Oidc {
     // Clients give up at a failed login. A token of a withdrawn key is older, and gets one, to be renewed.
     if (lacksKey(found, keyId) && issuedAt + tokenTimes.skewMs > found.fetchedAt)
       return keyUnknownYet;
-    const times = { ttlMsMax: tokenTimes.ttlMsMax, now: this.#security.world.now() };
     const verified = await verifyJwt(text, {
       key: found.keys,
       issuer: provider.issuer,
       audience,
-      ...times,
+      ttlMsMax: tokenTimes.ttlMsMax,
+      world: this.#security.world,
     });
     return verified.ok
       ? { ...verified, isWithdrawn: client.withdrawalCheck(found, keyId) }

@@ -13,7 +13,7 @@ import type { Credential, Origin, Right } from "../authorize.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { NodeKey } from "../node-key.ts";
 import { tokenTimes } from "../token-times.ts";
-import { badToken, peekJwt, verifyJwt, wrongToken } from "./jwt.ts";
+import { badToken, loadJose, peekJwt, verifyJwt, wrongToken } from "./jwt.ts";
 import { Oidc } from "./oidc.ts";
 import { originOf, revocationCheck } from "./origins.ts";
 import { isSubject } from "./principals.ts";
@@ -108,7 +108,7 @@ export class Tokens {
     const [iat, exp] = [now, Math.min(now + ttlMs, from.expiresAt)].map((ms) =>
       Math.floor(ms / 1_000),
     );
-    const { SignJWT } = await import("jose");
+    const { SignJWT } = await loadJose(this.#security.world);
     const text = await new SignJWT({
       iss: `${kind}:${this.#parts.nodeId}`,
       aud: this.audience,
@@ -150,7 +150,7 @@ export class Tokens {
   }
 
   async #ofSigningKey(text: string, issuer: string): Promise<Authenticated> {
-    const wanted = { issuer, audience: this.audience, now: this.#security.world.now() };
+    const wanted = { issuer, audience: this.audience, world: this.#security.world };
     for (const { id, x, maxTtlMs } of signingKeysOf(this.#security, issuer)) {
       const verified = await verifyJwt(text, { ...wanted, key: x, ttlMsMax: maxTtlMs });
       if (verified === wrongToken) continue;
@@ -174,7 +174,7 @@ export class Tokens {
     const key = keyNow();
     if (key === null) return wrongToken;
     const wanted = { key, issuer, audience: this.audience, ttlMsMax: tokenTimes.sessionMs };
-    const verified = await verifyJwt(text, { ...wanted, now: this.#security.world.now() });
+    const verified = await verifyJwt(text, { ...wanted, world: this.#security.world });
     if (!verified.ok) return verified;
     const holder = verified.claims["holder"] as Holder;
     const isOriginRevoked = revocationCheck(this.#security, holder.origin);

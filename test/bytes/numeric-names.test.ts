@@ -17,6 +17,7 @@ import { parseStatement } from "../../src/sql/parser.ts";
 import { INTEGER } from "../../src/sql/types.ts";
 import { parseJson as parseAppJson } from "../../src/streams/serde.ts";
 import { readFault } from "../../src/transport/call-message.ts";
+import { systemWorld, withWallClock } from "../../src/world.ts";
 
 /** Each lies just behind the array that those before it have made. */
 const names = [999, 1003, 1506, 2260, 3391, 5088, 7633, 11451, 17178, 25768, 38653, 57981, 86973];
@@ -96,7 +97,8 @@ async function verifySigned(claims: string) {
   const token = await new CompactSign(Buffer.from(claims))
     .setProtectedHeader({ alg: "EdDSA" })
     .sign(privateKey);
-  const wanted = { key: () => publicKey, issuer: "shop", audience: "c", ttlMsMax: 1e3, now: 1e3 };
+  const world = withWallClock(systemWorld, () => 1e3);
+  const wanted = { key: () => publicKey, issuer: "shop", audience: "c", ttlMsMax: 1e3, world };
   return await verifyJwt(token, wanted);
 }
 

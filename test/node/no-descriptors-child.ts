@@ -5,6 +5,7 @@ import { WorkerPort } from "../../src/journal/worker-port.ts";
 import { Lazy } from "../../src/node/lazy.ts";
 import { silentLog } from "../../src/node/logs.ts";
 import { processNetwork, type PeerOptions } from "../../src/node/peering.ts";
+import { verifyJwt } from "../../src/security/jwt.ts";
 import { systemWorld as world } from "../../src/world.ts";
 
 const listen = { host: "127.0.0.1", port: 1, loopback: true };
@@ -28,11 +29,18 @@ kept.start();
 closed.start();
 const port = new WorkerPort<{ readonly missing: () => void }>("large-batch-worker");
 const called = port.call("missing").catch(() => (port.dead ? "died" : "answered"));
+const wanted = { key: "x", issuer: "shop", audience: "c", ttlMsMax: 1, world };
+const verified = verifyJwt("a.b.c", wanted).then((outcome) => outcome.ok || outcome.code, String);
 await new WorkerPort("large-batch-worker").close();
 await closed.close(0);
 for (const fd of taken) closeSync(fd);
 const thread = await called;
 await port.close();
 console.log(
-  JSON.stringify({ discovered, thread, loaded: Object.keys((await kept.loading) ?? {}) }),
+  JSON.stringify({
+    discovered,
+    thread,
+    token: await verified,
+    loaded: Object.keys((await kept.loading) ?? {}),
+  }),
 );

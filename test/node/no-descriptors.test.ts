@@ -8,6 +8,7 @@ test("without descriptors the search for peers goes on, and parts and threads wa
   expect(await new Response(run.stdout).json()).toEqual({
     discovered: [],
     thread: "answered",
+    token: "authentication_failed",
     loaded: expect.arrayContaining(["S2"]),
   });
 });
