@@ -112,13 +112,10 @@ export class Copy {
 
   get asOf(): AsOf {
     const ends = this.#state.shards.flatMap(({ end }) => end ?? []);
-    const offsets = new Map<string, number[]>();
-    for (const [topic, position] of ends.flatMap(({ inputs }) => Object.entries(inputs))) {
-      const highest = offsets.get(topic) ?? [];
-      for (const [at, offset] of position.offsets.entries())
-        highest[at] = Math.max(highest[at] ?? 0, offset);
-      offsets.set(topic, highest);
-    }
+    const inputs = ends.flatMap((end) => Object.entries(end.inputs));
+    const offsets = [...Map.groupBy(inputs, ([topic]) => topic)].map(
+      ([topic, own]) => [topic, slowestOf(own.map(([, position]) => position.offsets))] as const,
+    );
     const time = ends.length === 0 ? null : Math.max(...ends.map((end) => end.time));
     return { time, offsets: Object.fromEntries(offsets) };
   }
@@ -253,6 +250,15 @@ const byName = (views: readonly ViewRows[]) =>
   new Map(views.map((rows) => [rows.state.definition.name.toLowerCase(), rows]));
 
 const atStart = (): ShardState => ({ offset: 0, isWhole: true, end: null });
+
+/** By partition, of the shards that read it; the others have -1. All read a global table, and any may have written a row last. */
+function slowestOf(byShard: readonly (readonly number[])[]): number[] {
+  const lowest: number[] = [];
+  for (const offsets of byShard)
+    for (const [at, offset] of offsets.entries())
+      lowest[at] = Math.min(lowest[at] ?? Infinity, offset < 0 ? Infinity : offset);
+  return lowest.map((offset) => (offset < Infinity ? offset : 0));
+}
 
 function endOf({ value }: ChangelogRecord, shards: number): ShardState["end"] {
   if (value === null) return null;

@@ -170,3 +170,20 @@ test("a tail keeps a row that every shard has deleted and set again, as that of 
   expect(tail.next(view, 0)!.rows.at(-1)!.json).toBe("1");
   db.close();
 });
+
+test("the rows of a global table reach only as far as its slowest shard, which may have written last", () => {
+  const db = openSqlite(":memory:", "rw");
+  Copy.prepare(db);
+  const copy = new Copy(db, "a");
+  copy.begin({ shards: 3, now: 0 });
+  const ends = [
+    { global: { offsets: [7, 0] }, own: { offsets: [4, -1, -1] } },
+    { global: { offsets: [5, 2] }, own: { offsets: [-1, 9, -1] } },
+  ];
+  for (const [shard, inputs] of ends.entries()) {
+    const value = Buffer.from(JSON.stringify({ time: 1, inputs }));
+    copy.apply(shard, [{ key: Buffer.from("e"), value, offset: 0 }], 1);
+  }
+  db.close();
+  expect(copy.asOf.offsets).toEqual({ global: [5, 0], own: [4, 9, 0] });
+});
