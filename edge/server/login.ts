@@ -101,7 +101,7 @@ export async function openSession(
     security.unavailable(caller) ??
     (await security.tokens.issue("session", caller, tokenTimes.sessionMs));
   if (!issued.ok) return issued;
-  security.loggedIn(caller);
+  security.audit.loggedIn(caller);
   setCookie(call, "session", { value: issued.text, ttlMs: issued.expiresAt - world.now() });
   return issued;
 }

@@ -32,12 +32,8 @@ const pieceBytes = 256 * 1024;
 export async function readPiece(folder: string, wanted: PieceWanted | null): Promise<Piece> {
   if (wanted === null) return { files: filesIn(folder), base64: "" };
   await using file = await open(join(folder, filesIn(folder)[wanted.file].name));
-  const { buffer, bytesRead } = await file.read(
-    Buffer.alloc(pieceBytes),
-    0,
-    pieceBytes,
-    wanted.offset,
-  );
+  const buffer = Buffer.alloc(pieceBytes);
+  const { bytesRead } = await file.read(buffer, 0, pieceBytes, wanted.offset);
   return { files: filesIn(folder), base64: buffer.toString("base64", 0, bytesRead) };
 }
 

@@ -13,10 +13,7 @@ import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../records/batch-layo
 import { isSameRecord, lookInto, readNow, type Fingerprint, type Place } from "./fingerprints.ts";
 import type { MirrorParts } from "./site.ts";
 
-export interface Sample {
-  readonly offset: number;
-  readonly timestamp: number;
-}
+export type Sample = Pick<Fingerprint, "offset" | "timestamp">;
 
 export const sourceHasLost =
   "The source has lost records that are here. Save them, then delete the topic here; or promote";

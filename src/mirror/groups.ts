@@ -12,13 +12,13 @@ import { Fault, granted, type Refusal } from "../errors.ts";
 import { isMirrored } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { nextTurn, sleep } from "../world.ts";
+import type { Place } from "./fingerprints.ts";
 import type { Answer } from "./protocol.ts";
 import { checkSameOwners, endsOf, mapBounded, type MirrorParts } from "./site.ts";
 import type { GroupOffset } from "./tables.ts";
 
 type Offsets = Answer<"clients">["groups"][number]["offsets"];
 type Reader = Pick<MirrorParts, "broker" | "world">;
-type Place = Pick<GroupOffset, "topic" | "partition">;
 
 /** As the source tells of it. */
 export interface Group extends Pick<GroupOffset, "groupId" | "kind"> {
@@ -26,10 +26,8 @@ export interface Group extends Pick<GroupOffset, "groupId" | "kind"> {
 }
 
 /** By name: mirrored topics, with where their copies end, and whether they are about to be taken over. */
-export type Copies = ReadonlyMap<
-  string,
-  { readonly topic: TopicState; readonly ends: readonly number[]; readonly isDue: boolean }
->;
+export type Copies = ReadonlyMap<string, Copy>;
+type Copy = Readonly<{ topic: TopicState; ends: readonly number[]; isDue: boolean }>;
 
 /** Where groups stood during this takeover while they were not ahead. One that has gone on from there has read what lies between. */
 export type Footholds = Map<string, number>;
@@ -209,7 +207,7 @@ export async function moveBack(
   const { state } = parts.broker.controller;
   // In a topic that is owned here already, the group has gone on since.
   const ahead = noted.filter((one) => isMirrored(state.topic(one.topic)!));
-  const copies = new Map<string, NonNullable<ReturnType<Copies["get"]>>>();
+  const copies = new Map<string, Copy>();
   await mapBounded([...new Set(ahead.map(({ topic }) => topic))], async (name) => {
     const topic = state.topic(name);
     const ends = await endsOf(parts, name);

@@ -140,7 +140,7 @@ export class Mirrors {
       groupsIn(this.#parts, await askClients(remote, { topics }), names),
     );
     await remote.ask("link", {
-      clusterId: clusterIdOf(this.#parts),
+      clusterId: own,
       mirror: { name, topics, acls, from: back },
       needed: [...names].slice(0, positionsMax),
     });

@@ -54,11 +54,8 @@ export async function askRelease(
 export async function takeOver(parts: MirrorParts, topic: TopicState): Promise<void> {
   const epoch = topic.owner!.epoch + 1;
   const offsets = (await setSeals(parts, topic, { epoch, sealed: false }))!;
-  const history = withTakeover(topic.owner!.history, {
-    epoch,
-    clusterId: clusterIdOf(parts),
-    offsets,
-  });
+  const clusterId = clusterIdOf(parts);
+  const history = withTakeover(topic.owner!.history, { epoch, clusterId, offsets });
   await changeOwner(parts, topic, { epoch, other: null, history, wanted: null });
 }
 

@@ -68,11 +68,9 @@ export const bytesOf = (pages: readonly Page[]): number =>
 export async function readPages(
   parts: MirrorParts,
   wanted: readonly Omit<FetchPosition, "maxBytes">[],
-  {
-    held,
-    ...wait
-  }: Pick<FetchRequest, "maxWaitMs" | "signal"> & { readonly held: DisposableStack },
+  how: Pick<FetchRequest, "maxWaitMs" | "signal"> & { readonly held: DisposableStack },
 ): Promise<Page[]> {
+  const { held, ...wait } = how;
   const positions = wanted.map(({ topic, partition, offset }) => ({
     topic,
     partition,

@@ -111,12 +111,8 @@ export class Puller {
   }
 
   async #append(pull: Pull, page: Page, sample: Sample | null): Promise<void> {
-    const {
-      log,
-      epoch,
-      offset,
-      position: { topic, partition },
-    } = pull;
+    const { log, epoch, offset } = pull;
+    const { topic, partition } = pull.position;
     if (page.problem !== null) return this.#rest(pull, page.problem);
     const place = { topicId: pull.topicId, partition };
     if (page.nextOffset === offset) this.#stalls.passed(place);

@@ -69,18 +69,13 @@ export function topicsOf({ broker }: MirrorParts, mirror: string): TopicState[] 
 export async function changeOwner(
   parts: MirrorParts,
   topic: TopicState,
-  {
-    expected,
-    ...change
-  }: Partial<TopicOwner> & { readonly expected?: TopicState["configs"] | undefined },
+  wanted: Partial<TopicOwner> & { readonly expected?: TopicState["configs"] | undefined },
 ): Promise<TopicState> {
+  const { expected, ...change } = wanted;
   const before = ownerOf(parts, topic);
   const owner = { ...before, ...change, revision: before.revision + 1 };
-  const {
-    topicId,
-    assignments: { length: partitions },
-  } = topic;
-  const command = { topicId, partitions, owner, ...(expected && { expected }) };
+  const { topicId, assignments } = topic;
+  const command = { topicId, partitions: assignments.length, owner, ...(expected && { expected }) };
   granted(await parts.broker.controller.submit({ kind: "setTopicOwner", ...command }));
   return { ...topic, owner };
 }

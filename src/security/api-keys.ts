@@ -10,7 +10,7 @@ import type { Caller, Credential } from "../authorize.ts";
 import { table, type RowChange } from "../cluster/security-state.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { World } from "../world.ts";
-import { userNameFault } from "./principals.ts";
+import { principalFault } from "./principals.ts";
 import type { Security } from "./security.ts";
 import type { Changed } from "./store.ts";
 
@@ -98,9 +98,7 @@ export async function addApiKey(
   { principal, description = "", ttlMs = null }: WantedKey,
   alongside: readonly RowChange[] = [],
 ): Promise<MadeKey> {
-  const fault = principal.startsWith("User:")
-    ? userNameFault(principal.slice("User:".length))
-    : "a principal must be like User:billing";
+  const fault = principalFault(principal);
   if (fault !== null) return refuse("invalid_request", `Cannot add the key: ${fault}`);
   const { world } = security;
   const id = world.randomBytes(idBytes).toHex();

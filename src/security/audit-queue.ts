@@ -3,7 +3,6 @@
 // Promise: written in order and at least once (a repeated event has the same id); the queue is bounded, and what found no
 // room is counted in a `gap` event. What waits here is lost in a crash. Left to others: which events there are (audit.ts).
 
-import { Buffer } from "node:buffer";
 import { refusalOf, type Refusal } from "../errors.ts";
 import { Sums } from "../sums.ts";
 import { within, type Timer, type World } from "../world.ts";
@@ -44,7 +43,7 @@ export class AuditQueue implements AuditSink {
 
   constructor(parts: AuditQueueParts) {
     this.#parts = parts;
-    this.#idPrefix = Buffer.from(parts.world.randomBytes(8)).toString("hex");
+    this.#idPrefix = parts.world.randomBytes(8).toHex();
   }
 
   get isFull(): boolean {

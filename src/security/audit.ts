@@ -74,16 +74,14 @@ export class Audit {
   /** Since the start, whether they got a line of their own or not. */
   readonly counts = { denials: 0, failedLogins: 0 };
   readonly #world: World;
-  readonly #write: AuditSink["add"];
-  readonly #shareOf: AuditSink["shareOf"];
+  readonly #sink: Pick<AuditSink, "add" | "shareOf">;
   readonly #tallies = new Map<string, Tally>();
   #minute = 0;
   #timer: Timer | null = null;
 
-  constructor(world: World, { add, shareOf }: Pick<AuditSink, "add" | "shareOf">) {
+  constructor(world: World, sink: Pick<AuditSink, "add" | "shareOf">) {
     this.#world = world;
-    this.#write = add;
-    this.#shareOf = shareOf;
+    this.#sink = sink;
   }
 
   /** Whether the action must be denied, so that the principal cannot push its own or others' events out of the queue. */
@@ -107,15 +105,15 @@ export class Audit {
       this.counts.denials += 1;
       return this.#bounded("denials", caller.principal, key, event);
     }
-    if (changesSomething(action)) return this.#write(event);
+    if (changesSomething(action)) return this.#sink.add(event);
     const tally = this.#tallyOf(caller.principal);
     decision.auditedIn = this.#minute;
     if (tally.allowed.has(key)) return;
     const lines = caller.principal === anonymous.principal ? linesMax.anonymous : linesMax.allowed;
-    if (tally.allowed.size >= lines || this.#shareOf(caller.principal) > shareMax.allowed)
+    if (tally.allowed.size >= lines || this.#sink.shareOf(caller.principal) > shareMax.allowed)
       return count(tally, "allowed", { ...event, subject: "others" });
     tally.allowed.add(key);
-    this.#write(event);
+    this.#sink.add(event);
   }
 
   /** A change is committed. `change`: "api_key.add"; `details`: JSON without secrets. */
@@ -123,7 +121,7 @@ export class Audit {
     const event = this.#changeOf(by, change, details);
     // Thousands may have passed wouldFlood() together, and some changes need only `read`.
     if (this.#floods(by, "lines")) count(this.#tallyOf(by.principal), change, event);
-    else this.#write(event);
+    else this.#sink.add(event);
   }
 
   /** Of a delegation token. Bounded: it needs no right. */
@@ -159,23 +157,23 @@ export class Audit {
     this.#minute += 1;
     for (const { counted } of this.#tallies.values())
       for (const { event, count } of counted.values())
-        this.#write({ ...event, data: { ...event.data, count } });
+        this.#sink.add({ ...event, data: { ...event.data, count } });
     this.#tallies.clear();
   }
 
   #floods({ principal }: Caller, bound: keyof typeof shareMax): boolean {
-    return !isSuperUser(principal) && this.#shareOf(principal) > shareMax[bound];
+    return !isSuperUser(principal) && this.#sink.shareOf(principal) > shareMax[bound];
   }
 
   #changeOf(by: Caller, change: string, whole: object): AuditEvent {
-    const isCrowding = this.#shareOf(by.principal) > shareMax.allowed;
+    const isCrowding = this.#sink.shareOf(by.principal) > shareMax.allowed;
     const details = isCrowding ? Object.fromEntries(Object.entries(whole).map(cut)) : whole;
     return eventOf(by, { type: "change", subject: change, data: { change, details } });
   }
 
   #bounded(kind: keyof typeof inFull, principal: string, key: string, event: AuditEvent): void {
     const tally = this.#tallyOf(principal);
-    if (++tally[kind] <= inFull[kind]) this.#write(event);
+    if (++tally[kind] <= inFull[kind]) this.#sink.add(event);
     else if (tally.counted.has(key) || tally.counted.size < linesMax.counted)
       count(tally, key, event);
     else count(tally, kind, { ...event, subject: "others" });

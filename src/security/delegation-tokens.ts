@@ -12,7 +12,7 @@ import { table } from "../cluster/security-state.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { FairQueue } from "../fair-queue.ts";
 import { apiKeyCredential } from "./api-keys.ts";
-import { userNameFault } from "./principals.ts";
+import { principalFault } from "./principals.ts";
 import type { ScramCredential, ScramMechanism } from "./scram.ts";
 import { credentialsOfPassword, credentialsOfUser, type ScramAccount } from "./scram-users.ts";
 import type { Security } from "./security.ts";
@@ -55,19 +55,12 @@ export function refuseTokenRequest(security: Security, caller: Caller): Refusal 
 export async function createToken(
   security: Security,
   caller: Caller,
-  {
-    owner,
-    renewers,
-    lifetimeMs,
-  }: Pick<DelegationToken, "owner" | "renewers"> & { readonly lifetimeMs: number },
+  wanted: Pick<DelegationToken, "owner" | "renewers"> & { readonly lifetimeMs: number },
 ) {
+  const { owner, renewers, lifetimeMs } = wanted;
   const origin = originOf(security, caller);
   if (origin === null) return notAllowed;
-  if (
-    ![owner, ...renewers].every(
-      (name) => name.startsWith("User:") && userNameFault(name.slice("User:".length)) === null,
-    )
-  )
+  if ([owner, ...renewers].some((name) => principalFault(name) !== null))
     return refuse(
       "invalid_principal_type",
       "The owner and the renewers must be users, such as User:billing",
@@ -81,10 +74,8 @@ export async function createToken(
   // A token that is dead by old rows may have been renewed.
   const behind = await security.catchUp();
   if (behind !== null) return behind;
-  if (
-    liveTokens(security).filter((one) => one.requester === requester).length >=
-    tokensPerRequesterMax
-  )
+  const own = liveTokens(security).filter((one) => one.requester === requester);
+  if (own.length >= tokensPerRequesterMax)
     return refuse("policy_violation", `A user may have ${tokensPerRequesterMax} delegation tokens`);
   const issuedAt = world.now();
   const maxAt = Math.min(issuedAt + bounded(lifetimeMs, lifetimeMsMax), caller.expiresAt);

@@ -50,6 +50,12 @@ export function userNameFault(name: string): string | null {
   return null;
 }
 
+/** The same, of a name with its "User:". */
+export const principalFault = (principal: string): string | null =>
+  principal.startsWith("User:")
+    ? userNameFault(principal.slice("User:".length))
+    : "a principal must be like User:billing";
+
 /** Whether an issuer may call somebody so. */
 export function isSubject(name: unknown): name is string {
   return typeof name === "string" && name.length <= nameCharsMax && /^\P{C}+$/u.test(name);

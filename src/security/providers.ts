@@ -2,7 +2,6 @@
 //
 // Left to others: talking to one (oidc-client.ts); a client secret, which is each node's and never in the metadata.
 
-import { Buffer } from "node:buffer";
 import type { Caller } from "../authorize.ts";
 import { table } from "../cluster/security-state.ts";
 import { refuse } from "../errors.ts";
@@ -53,7 +52,7 @@ export async function addProvider(
   const other = providerOfIssuer(security, issuer);
   if (other !== undefined)
     return refuse("duplicate_resource", `The provider ${other.name} has this issuer`);
-  const row = { ...wanted, claim, id: Buffer.from(security.world.randomBytes(8)).toString("hex") };
+  const row = { ...wanted, claim, id: security.world.randomBytes(8).toHex() };
   const changed = await security.change([providers.replace(name, null, row)]);
   if (changed.ok) security.audit.changed(by, "provider.add", row);
   return changed;

@@ -52,7 +52,7 @@ export function credentialOf(saltedPassword: Uint8Array, how: ScramParameters): 
 /** Of at least 17 random bytes. In the form of Kafka's tools (130 bits in base 36), so that a salt does not tell whether they
  *  made it, we did, or it is a decoy's. */
 export function saltOf(random: Uint8Array): string {
-  const bits = BigInt(`0x${Buffer.from(random.subarray(0, 17)).toString("hex")}`) >> 6n;
+  const bits = BigInt(`0x${random.subarray(0, 17).toHex()}`) >> 6n;
   return Buffer.from(bits.toString(36)).toString("base64");
 }
 

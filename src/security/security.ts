@@ -203,10 +203,6 @@ export class Security {
     return this.tokens?.check(text, host, use) ?? wrongToken;
   }
 
-  loggedIn(caller: Caller): void {
-    this.audit.loggedIn(caller);
-  }
-
   loginFailed(login: FailedLogin, attempt?: Attempt): void {
     this.failures.count(login.host, attempt);
     this.audit.loginFailed(login);

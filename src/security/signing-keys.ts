@@ -2,7 +2,6 @@
 //
 // Left to others: checking a token (tokens.ts); whether the caller may manage keys (the door asks before).
 
-import { Buffer } from "node:buffer";
 import { createPublicKey } from "node:crypto";
 import type { Caller } from "../authorize.ts";
 import { table } from "../cluster/security-state.ts";
@@ -54,7 +53,7 @@ export async function addSigningKey(
       "policy_violation",
       `${name} has ${keysPerNameMax} signing keys: revoke one first`,
     );
-  const id = `sk-${Buffer.from(security.world.randomBytes(8)).toString("hex")}`;
+  const id = `sk-${security.world.randomBytes(8).toHex()}`;
   const key = { id, name, x, maxTtlMs, createdAt: security.world.now() };
   const changed = await replace(security, name, [key, ...others]);
   if (!changed.ok) return changed;

@@ -112,7 +112,7 @@ function recordsIn(
   for (const borrowed of batches) {
     const bytes = new Uint8Array(borrowed);
     const cursor = granted(openRecords(bytes, 0, { fromOffset }));
-    nextOffset = cursor.batch.baseOffset + cursor.batch.lastOffsetDelta + 1;
+    nextOffset = nextOffsetAt(bytes, 0);
     if (isControlAt(bytes, 0)) continue;
     while (cursor.next())
       if (cursor.key !== null)

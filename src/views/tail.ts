@@ -55,18 +55,10 @@ export class RowTail implements Tail {
   #shown: Set<string> | null = null;
   #shownBytes = 0;
 
-  constructor({
-    filter,
-    cursor,
-    world,
-  }: {
-    filter: Filter | null;
-    cursor?: string | undefined;
-    world: World;
-  }) {
-    this.#world = world;
-    this.#filter = filter;
-    this.#given = cursor;
+  constructor(parts: { filter: Filter | null; cursor?: string | undefined; world: World }) {
+    this.#world = parts.world;
+    this.#filter = parts.filter;
+    this.#given = parts.cursor;
   }
 
   next(view: HeldView, keptBytesMax: number): TailEvent | null {

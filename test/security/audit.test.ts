@@ -135,7 +135,7 @@ test("logging in again and again makes few lines, and all logins are counted", a
   const { world, topic, security } = inVirtualTime(true);
   const customer = { ...anonymous, principal: "User:shop" };
   for (let i = 0; i < 15_000; i += 1)
-    security.loggedIn({ ...customer, host: `2001:db8::${i % 99}` });
+    security.audit.loggedIn({ ...customer, host: `2001:db8::${i % 99}` });
   expect(security.unavailable(admin)).toBeNull();
   await world.run(61_000);
   expect(topic.events).toHaveLength(121);

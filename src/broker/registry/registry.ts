@@ -191,13 +191,8 @@ export class Registry implements SchemaLookup {
     granted(await confirmRight(broker.cluster));
     try {
       const body = [encodeUtf8(JSON.stringify(change))];
-      const answer = await calls.call({
-        to,
-        verb: changeVerb,
-        head: {},
-        body,
-        timeoutMs: registryLimits.requestMsMax,
-      });
+      const timeoutMs = registryLimits.requestMsMax;
+      const answer = await calls.call({ to, verb: changeVerb, head: {}, body, timeoutMs });
       return parseAnyNames(decodeUtf8(answer.body) ?? "") as Outcome;
     } catch (thrown) {
       if (thrown instanceof Fault && thrown.sideEffects === "none" && thrown.code !== "overloaded")

@@ -222,7 +222,7 @@ export class Session {
 
   #become(credential: Credential): void {
     this.#caller = callerOf(credential, this.#caller.host);
-    this.#logins.security.loggedIn(this.#caller);
+    this.#logins.security.audit.loggedIn(this.#caller);
   }
 
   #until(at: number): Promise<void> {
