@@ -12,6 +12,7 @@ import { dirname, join } from "node:path";
 import type { ClusterState } from "../cluster/cluster-state.ts";
 import { Fault, refusalOf, refuse, type Refusal } from "../errors.ts";
 import { isThere } from "../file-presence.ts";
+import { loadLate } from "../late-load.ts";
 import { fingerprintOf, hasNames, nodeSubject, pairFault, validityOf } from "../tls/certificate.ts";
 import { invitationRefusal } from "../tls/invitation.ts";
 import type { CertificateRequest } from "../tls/x509.ts";
@@ -48,6 +49,8 @@ type Certified = { readonly ok: true; readonly cert: string } | Refusal;
 const renewalMs = 30 * 86_400_000;
 const checkMs = 3_600_000;
 const lookMs = 5_000;
+
+const loadX509 = (world: World) => loadLate(world, () => import("../tls/x509.ts"));
 
 export class ClusterTls implements PeerTls {
   /** All three are "" until they are known; after open() none is. */
@@ -122,7 +125,7 @@ export class ClusterTls implements PeerTls {
   async certify(request: CertificateRequest): Promise<Certified> {
     const key = this.#authorityKey;
     if (key === null) return refuse("not_leader_or_follower", "it does not have tls/ca.key");
-    const { issue } = await import("../tls/x509.ts");
+    const { issue } = await loadX509(this.#needs.world);
     return {
       ok: true,
       cert: await issue({ cert: this.ca, key }, request, this.#now()),
@@ -167,7 +170,7 @@ export class ClusterTls implements PeerTls {
     const { world, log } = this.#needs;
     const why = this.#authorityFault(member);
     if (why !== null) throw new Fault("invalid_config", `Cannot start with --secure: ${why}`);
-    const { cert, key } = await (await import("../tls/x509.ts")).newAuthority(world.now());
+    const { cert, key } = await (await loadX509(world)).newAuthority(world.now());
     this.ca = cert;
     this.keepAuthorityKey(key);
     log.write("info", "Made the cluster's certificate authority", {
@@ -211,8 +214,8 @@ export class ClusterTls implements PeerTls {
   }
 
   async #renew(member: Member): Promise<void> {
-    const { names, log } = this.#needs;
-    const { publicKey, privateKey: key } = (await import("../tls/x509.ts")).newKeyPair();
+    const { world, names, log } = this.#needs;
+    const { publicKey, privateKey: key } = (await loadX509(world)).newKeyPair();
     const cert = await this.#obtain(member, { nodeId: member.nodeId, publicKey, names });
     const why = pairFault({ cert, key }, this.ca);
     if (why !== null) throw new Fault("invalid_config", `Cannot use the new certificate: ${why}`);

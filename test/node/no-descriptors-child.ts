@@ -1,7 +1,8 @@
 // Needs code for the first time while the process has no file descriptor left. Prints what came of it once there are some.
 
-import { closeSync, openSync } from "node:fs";
+import { closeSync, mkdirSync, openSync } from "node:fs";
 import { WorkerPort } from "../../src/journal/worker-port.ts";
+import { ClusterTls } from "../../src/node/cluster-tls.ts";
 import { Lazy } from "../../src/node/lazy.ts";
 import { silentLog } from "../../src/node/logs.ts";
 import { processNetwork, type PeerOptions } from "../../src/node/peering.ts";
@@ -17,6 +18,10 @@ const usedPart = (): Lazy<object> =>
     use: { exists: () => true, onChange: () => undefined },
   });
 const [kept, closed] = [usedPart(), usedPart()];
+const { cert, key, publicKey, dir } = JSON.parse(process.argv[2]);
+mkdirSync(`${dir}/tls`);
+const tls = new ClusterTls({ world, log: silentLog, dir, names: ["a"], ca: cert });
+tls.keepAuthorityKey(key);
 
 const taken: number[] = [];
 try {
@@ -31,6 +36,7 @@ const port = new WorkerPort<{ readonly missing: () => void }>("large-batch-worke
 const called = port.call("missing").catch(() => (port.dead ? "died" : "answered"));
 const wanted = { key: "x", issuer: "shop", audience: "c", ttlMsMax: 1, world };
 const verified = verifyJwt("a.b.c", wanted).then((outcome) => outcome.ok || outcome.code, String);
+const certified = tls.certify({ nodeId: 2, publicKey, names: ["b"] }).then(({ ok }) => ok, String);
 await new WorkerPort("large-batch-worker").close();
 await closed.close(0);
 for (const fd of taken) closeSync(fd);
@@ -40,6 +46,7 @@ console.log(
   JSON.stringify({
     discovered,
     thread,
+    certified: await certified,
     token: await verified,
     loaded: Object.keys((await kept.loading) ?? {}),
   }),
