@@ -38,6 +38,7 @@ export class LazyRegistry {
   }
 
   close(): void {
-    void this.#registry?.then((registry) => registry.close());
+    // Whoever opened it has heard of a load that failed.
+    void this.#registry?.catch(() => null).then((registry) => registry?.close());
   }
 }
