@@ -145,9 +145,8 @@ export class Streams {
     granted(await cluster.catchUp());
     const { topicId, configs } = granted(topics.describe(topic));
     const bounds = granted(await records.currentBounds(topic));
-    const isOurs = configs.some(
-      ({ value }) => value === topicConfigsOf(config)["max.message.bytes"],
-    );
+    const mark = "max.message.bytes";
+    const isOurs = configs.find((one) => one.name === mark)?.value === topicConfigsOf(config)[mark];
     const isFresh = isOurs && bounds.length === 1 && bounds[0].highWatermark === 0;
     if (isFresh || (await this.current(name))?.topicId === topicId) return topicId;
     throw s2Error("resource_already_exists", `The topic ${topic} is there, and is no stream`);

@@ -38,6 +38,18 @@ test("a row whose topic another door has deleted is replaced", async () => {
   expect((await cluster.until(slow.streams.provision(name, how))).result).toBe("created");
 }, 60_000);
 
+test("somebody else's empty topic is not taken for another config of 2 MiB", async () => {
+  const { cluster, other } = await twoDoors();
+  const theirs = {
+    name: "s2.my-basin.s",
+    partitions: 1,
+    configs: { "retention.bytes": "2097152" },
+  };
+  granted(await cluster.until(cluster.broker(1).topics.create(theirs)));
+  const made = other.streams.provision(name, how).catch((thrown: unknown) => String(thrown));
+  expect(await cluster.until(made)).toContain("is no stream");
+}, 60_000);
+
 const command = (verb: string, ...body: number[]) => ({
   headers: [["", Buffer.from(verb)] as const],
   body: Uint8Array.from(body),
