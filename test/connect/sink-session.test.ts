@@ -7,7 +7,7 @@ import { connect } from "../../edge/client/client.ts";
 import type { ConnectorSpec } from "../../src/connect/connector-spec.ts";
 import { sqlSink } from "../../src/connect/connectors/sql/sink.ts";
 import { RetriableError } from "../../src/connect/plugin.ts";
-import { run } from "../../src/connect/runtime/connector-job.ts";
+import { run, transient } from "../../src/connect/runtime/connector-job.ts";
 import { groupOffsets } from "../../src/connect/runtime/offsets.ts";
 import type { Task } from "../../src/jobs/task.ts";
 import { startBroker } from "../../src/testing/index.ts";
@@ -26,9 +26,9 @@ afterAll(async () => {
 
 const setTimer = (ms: number, fire: () => void) => systemWorld.setTimer(ms / 20, fire);
 
-/** Copies the topic `name` until the group's offsets add up to `sum`. */
-async function copy(name: string, sum: number, retryEnds?: number[]): Promise<void> {
-  const over = new AbortController();
+const folders = { files: folder.path, plugins: null, secrets: null };
+
+function specOf(name: string, retryEnds?: number[]): ConnectorSpec {
   const settings = {
     name,
     topics: name,
@@ -37,11 +37,20 @@ async function copy(name: string, sum: number, retryEnds?: number[]): Promise<vo
     "errors.tolerance": "all",
     "errors.deadletterqueue.topic.name": `${name}-dead`,
   };
+  return { type: "sink", settings, hidden: [], retryEnds };
+}
+
+const ask = (verb: string, of: object) =>
+  Array.fromAsync(transient({ verb, of }, { client, folders, world: systemWorld } as never));
+
+/** Copies the topic `name` until the group's offsets add up to `sum`. */
+async function copy(name: string, sum: number, retryEnds?: number[]): Promise<void> {
+  const over = new AbortController();
   const running = run({
     client,
     index: 0,
-    spec: { name, tasks: 1, config: { settings, hidden: [], retryEnds } },
-    folders: { files: folder.path, plugins: null, secrets: null },
+    spec: { name, tasks: 1, config: specOf(name, retryEnds) },
+    folders,
     world: { ...systemWorld, setTimer },
     signal: over.signal,
     raiseFence: () => client.raiseFence(name),
@@ -89,4 +98,12 @@ test("a target that is away as the task begins is waited for", async () => {
   database.exec("CREATE TABLE late (id)");
   await copy("late", 1);
   expect(opens).toHaveBeenCalledTimes(2);
+});
+
+test("dead letters that were tried again do not come once more when the offsets are deleted", async () => {
+  await retryLast("reset");
+  await ask("alterOffsets", { name: "reset", spec: specOf("reset", [1]), tasks: 1, offsets: null });
+  database.exec("DELETE FROM reset");
+  await copy("reset", 3, [1]);
+  expect(database.prepare("SELECT id FROM reset").all()).toEqual([{ id: 1 }, { id: 2 }]);
 });

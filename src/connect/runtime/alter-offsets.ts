@@ -10,7 +10,10 @@ import type { ConnectorOffset, Questions } from "../connector-spec.ts";
 import { placeOf } from "./assignment.ts";
 import { askGroup, groupOffsets, StoredOffsets } from "./offsets.ts";
 
-type Alteration = Parameters<Questions["alterOffsets"]>[0];
+type Alteration = Parameters<Questions["alterOffsets"]>[0] & {
+  /** The topic of dead letters that were tried again. Its offsets are not forgotten with all, or the retry would run once more. */
+  readonly retried?: string | null;
+};
 
 export async function offsetsOf(
   client: Client,
@@ -39,7 +42,8 @@ export async function alterOffsets(client: Client, asked: Alteration, now: numbe
   // Before anything moves, for it may throw. A count would repeat numbers that the cluster has lost, and targets still have.
   const counted = stored.record("rewinds", Math.max(stored.rewinds + 1, Math.floor(now / 1_000)));
   const all = await offsetsOf(client, asked);
-  const wanted = asked.offsets ?? all.map(({ partition }) => ({ partition, offset: null }));
+  const read = all.filter(({ partition }) => partition["kafka_topic"] !== asked.retried);
+  const wanted = asked.offsets ?? read.map(({ partition }) => ({ partition, offset: null }));
   await moveGroup(client, asked.name, wanted);
   await client.atomically([counted]);
 }

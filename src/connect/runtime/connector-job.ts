@@ -39,6 +39,9 @@ export async function* transient(question: unknown, host: TaskContext): AsyncGen
 
 function answers(host: TaskContext): Questions {
   const { client, folders } = host;
+  const setting = "errors.deadletterqueue.topic.name";
+  const deadLettersOf = (spec: ConnectorSpec) =>
+    parseConfig(sinkSettings, reveal(spec, folders.secrets).raw)[setting];
   return {
     plugins: async () => (await allConnectors(folders.plugins)).map(infoOf),
     plugin: async (of) => infoOf(await connectorNamed(of.class, folders.plugins)),
@@ -55,10 +58,13 @@ function answers(host: TaskContext): Questions {
       return { items, warnings: [...warnings.values()].filter((message) => message !== null) };
     },
     offsets: (of) => offsetsOf(client, of),
-    alterOffsets: (of) => alterOffsets(client, of, host.world.now()).then(() => null),
+    async alterOffsets(of) {
+      const retried = of.spec.retryEnds === undefined ? null : deadLettersOf(of.spec);
+      await alterOffsets(client, { ...of, retried }, host.world.now());
+      return null;
+    },
     async deadLetterEnds({ name, spec }) {
-      const setting = "errors.deadletterqueue.topic.name";
-      const topic = parseConfig(sinkSettings, reveal(spec, folders.secrets).raw)[setting];
+      const topic = deadLettersOf(spec);
       if (spec.type !== "sink" || topic === null)
         throw new Fault("invalid_request", `Connector ${name} is no sink with ${setting}`);
       return (await client.admin.listPartitions(topic)).map(({ highWatermark }) => highWatermark);
