@@ -7,6 +7,7 @@ import { connect } from "../../edge/client/client.ts";
 import type { ConnectorSpec } from "../../src/connect/connector-spec.ts";
 import { sqlSink } from "../../src/connect/connectors/sql/sink.ts";
 import { RetriableError } from "../../src/connect/plugin.ts";
+import { assign, describe } from "../../src/connect/runtime/assignment.ts";
 import { run, transient } from "../../src/connect/runtime/connector-job.ts";
 import { groupOffsets } from "../../src/connect/runtime/offsets.ts";
 import type { Task } from "../../src/jobs/task.ts";
@@ -106,4 +107,16 @@ test("dead letters that were tried again do not come once more when the offsets 
   database.exec("DELETE FROM reset");
   await copy("reset", 3, [1]);
   expect(database.prepare("SELECT id FROM reset").all()).toEqual([{ id: 1 }, { id: 2 }]);
+});
+
+test("ends are not taken from a node that has not heard the partition's leader", async () => {
+  await broker.send("away-dead", [{ value: "old" }]);
+  const [told] = await client.admin.listPartitions("away-dead");
+  using _ = spyOn(client.admin, "listPartitions").mockResolvedValue([
+    { ...told, highWatermark: 0 },
+  ]);
+  const of = { topics: await describe(client, ["away-dead"]), reset: "latest" } as const;
+  const places = await assign(client, { name: "away", task: { index: 0, count: 1 } }, of);
+  expect(places).toMatchObject([{ offset: 1, end: 1 }]);
+  expect(await ask("deadLetterEnds", { name: "away", spec: specOf("away") })).toEqual([[1]]);
 });

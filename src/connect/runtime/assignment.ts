@@ -65,14 +65,22 @@ export async function assign(
   const assigned: Assigned[] = [];
   for (const { name: topic, topicId, restoredAt, partitions: partitionCount } of of.topics) {
     const first = murmur2(new TextEncoder().encode(topic)) >>> 1;
+    let ends: number[] | undefined;
     for (const one of await client.admin.listPartitions(topic)) {
       const { partition, logStartOffset, highWatermark } = one;
       if (partition >= partitionCount || (first + partition) % task.count !== task.index) continue;
       const committed = stored.get(placeOf({ topic, partition }));
-      const offset = committed ?? (of.reset === "latest" ? highWatermark : logStartOffset);
+      const isAtEnd = committed === undefined && of.reset === "latest";
+      const end = isAtEnd ? (ends ??= await endsOf(client, topic))[partition] : highWatermark;
+      const offset = committed ?? (isAtEnd ? end : logStartOffset);
       const place = { topic, topicId, restoredAt, partition, partitionCount };
-      assigned.push({ ...place, offset, end: highWatermark, logStartOffset });
+      assigned.push({ ...place, offset, end, logStartOffset });
     }
   }
   return assigned;
+}
+
+/** By partition, as the leaders tell them. A list of partitions waits for no leader, and may have 0 for one that is away. */
+export async function endsOf(client: Client, topic: string): Promise<number[]> {
+  return (await client.admin.listOffsets(topic, "latest")).map(({ offset }) => offset!);
 }

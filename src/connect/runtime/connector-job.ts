@@ -5,6 +5,7 @@ import type { Task, TaskContext } from "../../jobs/task.ts";
 import { parseConfig } from "../config.ts";
 import { sinkSettings, type ConnectorSpec, type Questions } from "../connector-spec.ts";
 import { alterOffsets, offsetsOf } from "./alter-offsets.ts";
+import { endsOf } from "./assignment.ts";
 import { check } from "./check.ts";
 import { inSessions, instanceOf, redacted } from "./instance.ts";
 import { allConnectors, connectorNamed, infoOf } from "./plugins.ts";
@@ -67,7 +68,7 @@ function answers(host: TaskContext): Questions {
       const topic = deadLettersOf(spec);
       if (spec.type !== "sink" || topic === null)
         throw new Fault("invalid_request", `Connector ${name} is no sink with ${setting}`);
-      return (await client.admin.listPartitions(topic)).map(({ highWatermark }) => highWatermark);
+      return await endsOf(client, topic);
     },
   };
 }
