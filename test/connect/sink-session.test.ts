@@ -120,3 +120,12 @@ test("ends are not taken from a node that has not heard the partition's leader",
   expect(places).toMatchObject([{ offset: 1, end: 1 }]);
   expect(await ask("deadLetterEnds", { name: "away", spec: specOf("away") })).toEqual([[1]]);
 });
+
+test("a retry from before the dead letters' topic was deleted does not take the new ones", async () => {
+  database.exec("CREATE TABLE anew (id CHECK (id > 1))");
+  await broker.send("anew", [{ value: { id: 1 } }]);
+  using reads = spyOn(client, "read");
+  await copy("anew", 1, [1_000]);
+  expect(reads.mock.calls.map(([topic]) => topic)).not.toContain("anew-dead");
+  expect((await client.read("anew-dead")).records).toHaveLength(1);
+});
