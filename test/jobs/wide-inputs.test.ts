@@ -85,12 +85,8 @@ async function expectSmallCommits(commit: (client: Client) => Promise<unknown>):
     },
     raiseFence: async () => null,
     read: async () => null,
-    ask: ({ body }: never) => take(body),
+    ask: ({ body }: never) => take(body).then(() => ({ items: places })),
     atomically: (_: unknown, how?: { offsets: never }) => take(how?.offsets),
-    async fetch(_: string, { body }: { body?: string }) {
-      await take(body && JSON.parse(body));
-      return Response.json({ items: body ? [] : places });
-    },
   } as unknown as Client);
   const lengths = commits.map((one) => JSON.stringify(one).length);
   expect(Math.max(...lengths)).toBeLessThan(limits.adminBodyBytesMax - 1_024);

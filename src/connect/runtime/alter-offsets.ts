@@ -8,7 +8,7 @@ import { portions } from "../../portions.ts";
 import { positionsPerRequestMax } from "../../records/cursor.ts";
 import type { ConnectorOffset, Questions } from "../connector-spec.ts";
 import { placeOf } from "./assignment.ts";
-import { askGroup, groupOffsets, StoredOffsets } from "./offsets.ts";
+import { groupOffsets, offsetsPathOf, StoredOffsets } from "./offsets.ts";
 
 type Alteration = Parameters<Questions["alterOffsets"]>[0] & {
   /** The topic of dead letters that were tried again. Its offsets are not forgotten with all, or the retry would run once more. */
@@ -50,6 +50,7 @@ export async function alterOffsets(client: Client, asked: Alteration, now: numbe
 
 /** The door forgets offsets a topic at a time, so those of its other partitions are committed again. */
 async function moveGroup(client: Client, name: string, wanted: readonly ConnectorOffset[]) {
+  const asked = { path: offsetsPathOf(name), repeatable: false };
   const changes = wanted.map(placeIn);
   const changed = new Set(changes.map(placeOf));
   const kept = (await groupOffsets(client, name)).filter((one) => !changed.has(placeOf(one)));
@@ -59,7 +60,7 @@ async function moveGroup(client: Client, name: string, wanted: readonly Connecto
       const offsets = some.flatMap(({ topic, partition, offset }) =>
         offset === null ? [] : { topic, partition, offset },
       );
-      if (offsets.length > 0) await askGroup(client, name, { method: "POST", body: { offsets } });
+      if (offsets.length > 0) await client.ask({ ...asked, method: "POST", body: { offsets } });
     }
   };
   // First, so that nothing is forgotten where an offset is refused.
@@ -68,10 +69,7 @@ async function moveGroup(client: Client, name: string, wanted: readonly Connecto
     changes.filter(({ offset }) => offset === null).map(({ topic }) => topic),
   );
   for (const topic of emptied)
-    await askGroup(client, name, {
-      method: "DELETE",
-      query: `?topic=${encodeURIComponent(topic)}`,
-    });
+    await client.ask({ ...asked, method: "DELETE", query: new URLSearchParams({ topic }) });
   if (emptied.size > 0) await commit();
 }
 

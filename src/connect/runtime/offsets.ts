@@ -10,7 +10,7 @@
 import type { AtomicRecord, Client, Start } from "../../../edge/client/client.ts";
 import { parseAnyNames } from "../../bytes/numeric-names.ts";
 import { findTopic, unless } from "../../jobs/client-errors.ts";
-import { codes, Fault, type Code } from "../../errors.ts";
+import { Fault } from "../../errors.ts";
 import { fenceIdOf } from "../../jobs/fence.ts";
 import { groupOf, offsetsTopicOf, tasksMax } from "../connector-spec.ts";
 import type { Origin } from "../data.ts";
@@ -163,25 +163,12 @@ function orUnreadable(parse: () => unknown): unknown {
 
 /** What the group of a sink has committed. */
 export async function groupOffsets(client: Client, name: string): Promise<readonly Origin[]> {
-  return (await askGroup<{ readonly items: Origin[] }>(client, name, {})).items;
+  const answer = await client.ask({ method: "GET", path: offsetsPathOf(name), repeatable: true });
+  return (answer as { readonly items: Origin[] }).items;
 }
 
-/** /v1/groups/GROUP/offsets, which the client has no methods for. Throws Fault. */
-export async function askGroup<Answer>(
-  client: Client,
-  name: string,
-  ask: { readonly method?: "POST" | "DELETE"; readonly query?: string; readonly body?: object },
-): Promise<Answer> {
-  const path = `/v1/groups/${encodeURIComponent(groupOf(name))}/offsets${ask.query ?? ""}`;
-  const response = await client.fetch(path, {
-    method: ask.method,
-    headers: ask.body === undefined ? {} : { "content-type": "application/json" },
-    body: ask.body && JSON.stringify(ask.body),
-  });
-  const json = (await response.json()) as { readonly code: Code; readonly detail: string };
-  if (response.ok) return json as Answer;
-  throw new Fault(json.code in codes ? json.code : "unknown_server_error", json.detail);
-}
+export const offsetsPathOf = (name: string): string =>
+  `/v1/groups/${encodeURIComponent(groupOf(name))}/offsets`;
 
 /** Unless it is there, however it is. So it needs the right to create only once. */
 export async function createTopic(
