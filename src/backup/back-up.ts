@@ -173,6 +173,9 @@ async function copyTopics(parts: CopyParts & BackupParts, cut: Answer<"cut">, ba
       else stale.add(topic.name);
     }
     if (partition === null) overtaken.add(`${topic.name} is left out: it was deleted meanwhile`);
+    // An app deletes from its repartition topics what it has dealt with: the results lie beyond this cut.
+    else if (partition.start > topic.partitions[at].start)
+      overtaken.add(`${topic.name} lacks records that were deleted while it was copied`);
     if (copy.mayBeTorn) torn.add(topic.name);
     if (copy.wasCompacted || copy.mayBeTorn)
       overtaken.add(

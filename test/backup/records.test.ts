@@ -137,6 +137,39 @@ test("retention that overtakes a backup moves its start", async () => {
   expect([await b.bounds(copy), await b.read(copy)]).toEqual([["2-3-3"], ["2 c=3"]]);
 });
 
+/** As a shard of an app does: notes in `done` how far it has got in `work`, and deletes that. */
+async function workOff(work: string, done: string): Promise<void> {
+  const [{ highWatermark }] = granted(await a.broker.records.currentBounds(work));
+  await a.write(done, [`before=${highWatermark}`]);
+  granted(await a.broker.records.deleteRecords(work, 0, highWatermark));
+}
+
+test("records that are dealt with and deleted under a backup are not lost: it has what came of them", async () => {
+  using folder = newFolder();
+  for (const topic of ["app-work", "app-done"]) await a.create(topic);
+  await a.write("app-work", ["a=1", "b=2"]);
+  let worked: Promise<void> | undefined;
+  const racing = watched(
+    a.cluster,
+    (verb) => verb === "read" && (worked ??= workOff("app-work", "app-done")),
+  );
+  const { notes } = await a.backUp(folder, { topics: ["app-*"] }, racing);
+  expect(await b.read(await restored(folder, "app-work"))).toEqual([]);
+  expect(await b.read(await restored(folder, "app-done"))).toEqual(["0 before=2"]);
+  expect(notes).toEqual([]);
+});
+
+test("a backup says so when records are deleted faster than it can copy them", async () => {
+  using folder = newFolder();
+  for (const topic of ["fleeting", "fleeting-done"]) await a.create(topic);
+  const racing = watched(a.cluster, async (verb) => {
+    if (verb === "cut") await a.write("fleeting", ["a=1"]);
+    if (verb === "compare") await workOff("fleeting", "fleeting-done");
+  });
+  const { notes } = await a.backUp(folder, { topics: ["fleeting"] }, racing);
+  expect(notes.join()).toContain("fleeting lacks records that were deleted");
+});
+
 test("a topic that is made anew, also during a backup, is never mixed with the old one", async () => {
   using folder = newFolder();
   const renew = async (texts: string[]) => {
