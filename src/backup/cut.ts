@@ -32,6 +32,17 @@ import { savedS2Streams } from "./s2-streams.ts";
 
 const markers = { looksMax: 200, lookMs: 5 } as const;
 
+/** The order in which bounds are noted. An app's epoch without outputs is no transaction, and so goes on meanwhile: the positions
+ *  in its changelog must lie neither before a repartition topic's start nor beyond an input's end. Schemas come last, or a
+ *  record could name one that the backup lacks, and whose id would be given anew. */
+const turns = ["repartition", "changelog", "other", "schemas"] as const;
+
+function turnOf(topic: string): (typeof turns)[number] {
+  if (topic === schemasTopic) return "schemas";
+  if (topic.includes("-repartition-")) return "repartition";
+  return topic.endsWith("-changelog") ? "changelog" : "other";
+}
+
 export async function takeCut(asked: Asked, question: Question<"cut">): Promise<Answer<"cut">> {
   const { broker, security, caller, world } = asked;
   if (question.withCredentials) requireAuth(security);
@@ -46,12 +57,15 @@ export async function takeCut(asked: Asked, question: Question<"cut">): Promise<
     const { topics, notes } = selected(asked, question);
     const groups = await savedGroups(asked, new Set(topics.map(({ name }) => name)));
     const takenAt = world.now();
-    const cutsOf = (some: readonly TopicState[] = []) =>
-      mapBounded(some, (one) => cutOf(asked, one));
-    const kinds = Map.groupBy(topics, ({ name }) => name === schemasTopic);
-    const others = await cutsOf(kinds.get(false));
-    // Last, or a record could name a schema that the backup lacks, and whose id would be given anew.
-    return { takenAt, groups, notes, topics: [...(await cutsOf(kinds.get(true))), ...others] };
+    const cuts = new Map<TopicState, CutTopic>();
+    for (const turn of turns) {
+      const some = topics.filter(({ name }) => turnOf(name) === turn);
+      await mapBounded(some, async (one) => cuts.set(one, await cutOf(asked, one)));
+    }
+    const { schemas = [], other = [] } = Object.groupBy(topics, ({ name }) =>
+      name === schemasTopic ? "schemas" : "other",
+    );
+    return { takenAt, groups, notes, topics: [...schemas, ...other].map((one) => cuts.get(one)!) };
   };
   // Logs that sleep hold their elections now, while nobody waits.
   await look();

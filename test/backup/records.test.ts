@@ -410,6 +410,32 @@ test("no record is in a backup without the schemas that were there before it", a
   expect(ends).toEqual({ typed: written, _schemas: (await site.read("_schemas")).length });
 });
 
+test.each(["a-input", "app-repartition-1"])(
+  "an app that works on while the ends are noted can go on in %s",
+  async (input) => {
+    using folder = newFolder();
+    await using site = await startSite();
+    const { records } = site.broker;
+    for (const topic of [input, "app-changelog"]) await site.create(topic);
+    const isPurged = input !== "a-input";
+    // A repartition topic is written by transactions, which a cut holds.
+    if (isPurged) await site.write(input, ["a=1", "b=2", "c=3"]);
+    const ask = records.currentBounds.bind(records);
+    using _busy = spyOn(records, "currentBounds").mockImplementation(async (topic, ...more) => {
+      if (topic !== (isPurged ? input : "app-changelog")) return await ask(topic, ...more);
+      // An epoch of one record, without outputs: the changelog's end is the app's position.
+      if (!isPurged) await site.write(input, ["a=1"]);
+      await site.write("app-changelog", ["e=1"]);
+      const [{ highWatermark }] = granted(await ask("app-changelog"));
+      if (isPurged) granted(await records.deleteRecords(input, 0, highWatermark));
+      return await ask(topic, ...more);
+    });
+    const { topics } = await site.backUp(folder);
+    const saved = Object.fromEntries(topics.map(({ name, partitions }) => [name, partitions[0]]));
+    expect(saved["app-changelog"].end).toBeWithin(saved[input].start, saved[input].end + 1);
+  },
+);
+
 test("a key that was purged does not live again when delete.retention.ms has been raised since", async () => {
   using folder = newFolder();
   await a.create("purged", 1, { ...eager, "delete.retention.ms": "1" });
