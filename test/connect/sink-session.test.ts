@@ -11,7 +11,7 @@ import { assign, describe } from "../../src/connect/runtime/assignment.ts";
 import { run, transient } from "../../src/connect/runtime/connector-job.ts";
 import { groupOffsets } from "../../src/connect/runtime/offsets.ts";
 import type { Task } from "../../src/jobs/task.ts";
-import { startBroker } from "../../src/testing/index.ts";
+import { startBroker, startCluster } from "../../src/testing/index.ts";
 import { systemWorld } from "../../src/world.ts";
 import { eventually, scratchFolder } from "./rest.ts";
 
@@ -119,6 +119,32 @@ test("ends are not taken from a node that has not heard the partition's leader",
   const places = await assign(client, { name: "away", task: { index: 0, count: 1 } }, of);
   expect(places).toMatchObject([{ offset: 1, end: 1 }]);
   expect(await ask("deadLetterEnds", { name: "away", spec: specOf("away") })).toEqual([[1]]);
+  // A search sink stores this end for good, as where its topic grew.
+  const all = { ...of, reset: "earliest" } as const;
+  const again = await assign(client, { name: "away", task: { index: 0, count: 1 } }, all);
+  expect(again).toMatchObject([{ offset: 0, end: 1 }]);
+});
+
+test("a task does not wait for the leader of another task's partition", async () => {
+  await using cluster = await startCluster();
+  await cluster.createTopic("half", { partitions: 2, replicationFactor: 1 });
+  await cluster.send("half", { partition: 0, value: "old" });
+  const there = connect(cluster.node(await cluster.leaderOf("half", 0)).url);
+  const of = { topics: await describe(there, ["half"]), reset: "latest" } as const;
+  const placesOf = (index: number) =>
+    assign(there, { name: "half", task: { index, count: 2 } }, of);
+  const [{ partition: index }] = await placesOf(0);
+  await cluster.kill(await cluster.leaderOf("half", 1));
+  expect(await placesOf(index)).toMatchObject([{ partition: 0, offset: 1 }]);
+}, 20_000);
+
+test("a task is told the ends of more partitions than one request names", async () => {
+  await broker.createTopic("wide", { partitions: 1_000 });
+  await broker.send("wide", { partition: 999, value: "old" });
+  const of = { topics: await describe(client, ["wide"]), reset: "latest" } as const;
+  const places = await assign(client, { name: "wide", task: { index: 0, count: 1 } }, of);
+  expect(places).toHaveLength(1_000);
+  expect(places.at(-1)).toMatchObject({ partition: 999, offset: 1 });
 });
 
 test("a retry from before the dead letters' topic was deleted does not take the new ones", async () => {
@@ -126,6 +152,7 @@ test("a retry from before the dead letters' topic was deleted does not take the 
   await broker.send("anew", [{ value: { id: 1 } }]);
   using reads = spyOn(client, "read");
   await copy("anew", 1, [1_000]);
-  expect(reads.mock.calls.map(([topic]) => topic)).not.toContain("anew-dead");
+  const ofRecords = reads.mock.calls.filter(([, how]) => how?.from !== "latest");
+  expect(ofRecords.map(([topic]) => topic)).not.toContain("anew-dead");
   expect((await client.read("anew-dead")).records).toHaveLength(1);
 });

@@ -81,10 +81,13 @@ async function expectSmallCommits(commit: (client: Client) => Promise<unknown>):
   await commit({
     admin: {
       describeTopic: async (name: string) => ({ name, topicId, partitions }),
-      listPartitions: async () => places.map((one) => ({ ...one, highWatermark: one.offset })),
     },
     raiseFence: async () => null,
-    read: async () => null,
+    async read(_: string, { partitions: named }: { partitions?: number[] }) {
+      return named
+        ? { partitions: named.map((at) => ({ partition: at, highWatermark: offsets[at] })) }
+        : null;
+    },
     ask: ({ body }: never) => take(body).then(() => ({ items: places })),
     atomically: (_: unknown, how?: { offsets: never }) => take(how?.offsets),
   } as unknown as Client);

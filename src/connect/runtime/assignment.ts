@@ -6,6 +6,7 @@
 import type { Client, Topic } from "../../../edge/client/client.ts";
 import { murmur2 } from "../../bytes/murmur2.ts";
 import { findTopic } from "../../jobs/client-errors.ts";
+import { portions } from "../../portions.ts";
 import { incarnationOf } from "../../records/incarnation.ts";
 import type { ConfigOf } from "../config.ts";
 import { wholeNames, type sinkSettings } from "../connector-spec.ts";
@@ -14,6 +15,9 @@ import type { ConnectorContext, SinkPartition } from "../plugin.ts";
 import { groupOffsets } from "./offsets.ts";
 
 export type SinkSettings = ConfigOf<typeof sinkSettings>;
+
+/** Each takes some 16 bytes of a URL. */
+const partitionsPerQueryMax = 250;
 
 export const placeOf = ({ topic, partition }: Omit<Origin, "offset">): string =>
   `${topic}-${partition}`;
@@ -65,22 +69,20 @@ export async function assign(
   const assigned: Assigned[] = [];
   for (const { name: topic, topicId, restoredAt, partitions: partitionCount } of of.topics) {
     const first = murmur2(new TextEncoder().encode(topic)) >>> 1;
-    let ends: number[] | undefined;
-    for (const one of await client.admin.listPartitions(topic)) {
-      const { partition, logStartOffset, highWatermark } = one;
-      if (partition >= partitionCount || (first + partition) % task.count !== task.index) continue;
-      const committed = stored.get(placeOf({ topic, partition }));
-      const isAtEnd = committed === undefined && of.reset === "latest";
-      const end = isAtEnd ? (ends ??= await endsOf(client, topic))[partition] : highWatermark;
-      const offset = committed ?? (isAtEnd ? end : logStartOffset);
-      const place = { topic, topicId, restoredAt, partition, partitionCount };
-      assigned.push({ ...place, offset, end, logStartOffset });
+    const all = Array.from({ length: partitionCount }, (_, partition) => partition);
+    const own = all.filter((partition) => (first + partition) % task.count === task.index);
+    for (const partitions of portions(own, partitionsPerQueryMax)) {
+      // A list of partitions may have 0 for one whose leader is away; a list of offsets waits for those of other tasks too.
+      const page = await client.read(topic, { from: "latest", partitions });
+      for (const { partition, logStartOffset, nextOffset, highWatermark } of page.partitions) {
+        const committed = stored.get(placeOf({ topic, partition }));
+        const isAtEnd = committed === undefined && of.reset === "latest";
+        const end = isAtEnd ? nextOffset : highWatermark;
+        const offset = committed ?? (isAtEnd ? end : logStartOffset);
+        const place = { topic, topicId, restoredAt, partition, partitionCount };
+        assigned.push({ ...place, offset, end, logStartOffset });
+      }
     }
   }
   return assigned;
-}
-
-/** By partition, as the leaders tell them. A list of partitions waits for no leader, and may have 0 for one that is away. */
-export async function endsOf(client: Client, topic: string): Promise<number[]> {
-  return (await client.admin.listOffsets(topic, "latest")).map(({ offset }) => offset!);
 }

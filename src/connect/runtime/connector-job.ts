@@ -5,7 +5,6 @@ import type { Task, TaskContext } from "../../jobs/task.ts";
 import { parseConfig } from "../config.ts";
 import { sinkSettings, type ConnectorSpec, type Questions } from "../connector-spec.ts";
 import { alterOffsets, offsetsOf } from "./alter-offsets.ts";
-import { endsOf } from "./assignment.ts";
 import { check } from "./check.ts";
 import { inSessions, instanceOf, redacted } from "./instance.ts";
 import { allConnectors, connectorNamed, infoOf } from "./plugins.ts";
@@ -68,7 +67,7 @@ function answers(host: TaskContext): Questions {
       const topic = deadLettersOf(spec);
       if (spec.type !== "sink" || topic === null)
         throw new Fault("invalid_request", `Connector ${name} is no sink with ${setting}`);
-      return await endsOf(client, topic);
+      return (await client.admin.listOffsets(topic, "latest")).map(({ offset }) => offset!);
     },
   };
 }

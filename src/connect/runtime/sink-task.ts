@@ -14,18 +14,8 @@ import { parseConfig } from "../config.ts";
 import { groupOf, sinkSettings, type ConnectorSpec } from "../connector-spec.ts";
 import type { Origin } from "../data.ts";
 import type { Sink, SinkPartition, SinkWriter } from "../plugin.ts";
-import {
-  assign,
-  describe,
-  endsOf,
-  placeOf,
-  readBy,
-  seenBySink,
-  shapeOf,
-  topicsOf,
-  type Assigned,
-  type SinkSettings,
-} from "./assignment.ts";
+import { assign, describe, placeOf, readBy, seenBySink, shapeOf, topicsOf } from "./assignment.ts";
+import type { Assigned, SinkSettings } from "./assignment.ts";
 import { deadLetterBytesMax, revived, type Letter } from "./dead-letters.ts";
 import { Delivery, persist } from "./delivery.ts";
 import type { Instance } from "./instance.ts";
@@ -218,10 +208,8 @@ export class SinkSession {
     }));
     // Their offsets are renewed too: if they expired, all these letters would be tried once more.
     this.#reach(places.filter(({ offset, until }) => offset >= until));
-    const open = places.filter(({ offset, until }) => offset < until);
     // An end beyond the log's is of a deleted topic. A letter that fails again would go round until this one is as long.
-    const ends = open.length > 0 ? await endsOf(client, name) : [];
-    return open.filter(({ partition, until }) => until <= ends[partition]);
+    return places.filter(({ offset, until, end }) => offset < until && until <= end);
   }
 
   async #haveTopicsChanged(): Promise<boolean> {
