@@ -91,7 +91,11 @@ export function alterConfigs(
       value === null ? [] : [{ name, value: shareRow(name) ? value : String(Number(value)) }],
     ),
   ];
-  const contradiction = contradictionIn(withOwn(turn.settings, configs), shareConfigsOf(configs));
+  const contradiction = contradictionIn(
+    withOwn(turn.settings, configs),
+    shareConfigsOf(configs),
+    changed,
+  );
   if (contradiction !== null) return contradiction;
   if (validateOnly) return { ok: true };
   const refusal = noRoomFor(turn, configsBytes(configs) - configsBytes(kept), "offsets");
@@ -101,14 +105,20 @@ export function alterConfigs(
   return { ok: true };
 }
 
-/** Members that are heard less often than their session lasts are dropped again and again. */
-function contradictionIn(consumer: GroupSettings, share: ShareConfigs): Refusal | null {
+/** Members that are heard less often than their session lasts are dropped again and again. One that was there before stops no other change. */
+function contradictionIn(
+  consumer: GroupSettings,
+  share: ShareConfigs,
+  changed: ReadonlyMap<string, unknown>,
+): Refusal | null {
   for (const [type, interval, session] of [
     ["consumer", consumer.consumerHeartbeatIntervalMs, consumer.consumerSessionTimeoutMs],
     ["share", share.heartbeatIntervalMs, share.sessionTimeoutMs],
   ] as const) {
-    const detail = `${type}.heartbeat.interval.ms (${interval}) must be below ${type}.session.timeout.ms (${session})`;
-    if (interval >= session) return refuse("invalid_config", detail);
+    const names = [`${type}.heartbeat.interval.ms`, `${type}.session.timeout.ms`];
+    if (interval < session || !names.some((name) => changed.has(name))) continue;
+    const detail = `${names[0]} (${interval}) must be below ${names[1]} (${session})`;
+    return refuse("invalid_config", detail);
   }
   return null;
 }

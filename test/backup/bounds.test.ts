@@ -61,3 +61,20 @@ test("the configs of a group without offsets come back, but not with a single to
   await b.run(`restore ${folder.path}`);
   expect(await b.broker.groups.configured(anywhere)).toEqual(["late"]);
 });
+
+test("a group comes back without timeouts that this cluster refuses", async () => {
+  using folder = newFolder();
+  await using a = await startSite();
+  await using b = await startSite();
+  await a.create("work");
+  const start = ["share.auto.offset.reset", "earliest"] as const;
+  const configs = [["share.heartbeat.interval.ms", "50000"] as const, start];
+  const groups = [{ groupId: "g", configs, offsets: [], startOffsets: [] }];
+  await folder.archive.addManifest({ ...(await a.backUp(folder)), number: 2, groups });
+  const { code, err } = await b.run(`restore ${folder.path}`);
+  expect(code, err).toBe(0);
+  const told = granted(
+    await b.broker.groups.ask({ kind: "describeConfigs", groupId: "g" }, anywhere),
+  );
+  expect(told.configs.filter(({ isOwn }) => isOwn)).toMatchObject([{ name: start[0] }]);
+});

@@ -340,6 +340,12 @@ describe("configs of a group", () => {
     const back = change(`${type}.session.timeout.ms`, null);
     expect(club.refused("alterConfigs", back)).toBe("invalid_config");
   });
+
+  test("may be changed beside timeouts that the node's settings have come to contradict", () => {
+    const club = new Club(undefined, { consumerHeartbeatIntervalMs: 45_000 });
+    const start = change("share.auto.offset.reset", "earliest");
+    expect(club.now("alterConfigs", start)).toEqual({ ok: true });
+  });
 });
 
 describe("classic and new members", () => {
