@@ -156,3 +156,9 @@ test("a retry from before the dead letters' topic was deleted does not take the 
   expect(ofRecords.map(([topic]) => topic)).not.toContain("anew-dead");
   expect((await client.read("anew-dead")).records).toHaveLength(1);
 });
+
+test("an offset may be forgotten before the sink has committed any", async () => {
+  const offsets = [{ partition: { kafka_topic: "never", kafka_partition: 0 }, offset: null }];
+  const asked = { name: "never", spec: specOf("never"), tasks: 1, offsets };
+  expect(await ask("alterOffsets", asked)).toEqual([null]);
+});

@@ -4,6 +4,7 @@
 
 import type { Client } from "../../../edge/client/client.ts";
 import { Fault } from "../../errors.ts";
+import { unless } from "../../jobs/client-errors.ts";
 import { portions } from "../../portions.ts";
 import { positionsPerRequestMax } from "../../records/cursor.ts";
 import type { ConnectorOffset, Questions } from "../connector-spec.ts";
@@ -69,7 +70,9 @@ async function moveGroup(client: Client, name: string, wanted: readonly Connecto
     changes.filter(({ offset }) => offset === null).map(({ topic }) => topic),
   );
   for (const topic of emptied)
-    await client.ask({ ...asked, method: "DELETE", query: new URLSearchParams({ topic }) });
+    await client
+      .ask({ ...asked, method: "DELETE", query: new URLSearchParams({ topic }) })
+      .catch(unless("group_id_not_found"));
   if (emptied.size > 0) await commit();
 }
 
