@@ -107,9 +107,7 @@ export class TableEvents {
     const isWanted = ({ name }: Column): boolean => isCaptured(`${table.id}.${name}`);
     const all = membersOf(config, table);
     this.#members = all.filter(isWanted);
-    this.#keyMembers = keyOf(config, table).flatMap((key) =>
-      all.filter(({ name }) => name === key),
-    );
+    this.#keyMembers = keyMembersOf(context, table, all);
     const parts = { id: table.id, members: this.#members, keyMembers: this.#keyMembers, source };
     this.#schemas = schemasOf(config, parts, fieldSchema);
     this.#lenientSchemas = schemasOf(config, parts, ({ type }) => optional(type.schema));
@@ -284,6 +282,24 @@ function membersOf(config: TableConfig, { columns }: Table): Member[] {
       ? []
       : { ...column, type, index, field: adjusts ? avroName(column.name) : column.name },
   );
+}
+
+/** None if a part has no type: by the rest of the key, different rows would be one. */
+function keyMembersOf(
+  context: SourceContext<TableConfig>,
+  table: Table,
+  members: readonly Member[],
+): Member[] {
+  const names = keyOf(context.config, table);
+  const untyped = table.columns.find(({ name, type }) => type === null && names.includes(name));
+  context.warn(
+    `type in the key of ${table.id}`,
+    untyped === undefined
+      ? null
+      : `Events of ${table.id} have no key, for the type of its part ${untyped.name} is not supported. Choose another by message.key.columns`,
+  );
+  if (untyped !== undefined) return [];
+  return names.flatMap((key) => members.filter(({ name }) => name === key));
 }
 
 /** The names of the columns of a record's key. */
