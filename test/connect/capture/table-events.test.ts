@@ -50,3 +50,13 @@ test("message.key.columns gives such a table a key", () => {
   expect(recordOf("s.t", ["id", "odd", "n"], ["id", "odd"]).key).toEqual({ n: "n" });
   expect(warnings.join()).not.toContain("no key");
 });
+
+test("two columns that would be one field are refused, in a value and in a key", () => {
+  const names = ["id", "имя", "код"];
+  const adjusting = { "field.name.adjustment.mode": "avro" };
+  const refusal = "columns имя and код would both be the field ___";
+  expect(() => taskOf(adjusting).recordOf("s.t", names, ["id"])).toThrow(refusal);
+  const { recordOf } = taskOf({ ...adjusting, "column.exclude.list": "s.t.код" });
+  expect(() => recordOf("s.t", names, ["имя", "код"])).toThrow(refusal);
+  expect(recordOf("s.t", names, ["id"]).value).toMatchObject({ after: { id: "id", ___: "имя" } });
+});

@@ -108,6 +108,7 @@ export class TableEvents {
     const all = membersOf(config, table);
     this.#members = all.filter(isWanted);
     this.#keyMembers = keyMembersOf(context, table, all);
+    for (const members of [this.#members, this.#keyMembers]) refuseTwins(table.id, members);
     const parts = { id: table.id, members: this.#members, keyMembers: this.#keyMembers, source };
     this.#schemas = schemasOf(config, parts, fieldSchema);
     this.#lenientSchemas = schemasOf(config, parts, ({ type }) => optional(type.schema));
@@ -282,6 +283,15 @@ function membersOf(config: TableConfig, { columns }: Table): Member[] {
       ? []
       : { ...column, type, index, field: adjusts ? avroName(column.name) : column.name },
   );
+}
+
+/** One column's value would stand for both. */
+function refuseTwins(id: string, members: readonly Member[]): void {
+  for (const [field, twins] of Map.groupBy(members, (member) => member.field))
+    if (twins.length > 1)
+      throw new Error(
+        `Cannot capture ${id}: its columns ${twins[0].name} and ${twins[1].name} would both be the field ${field}. Set field.name.adjustment.mode=none, or leave one out by column.exclude.list (of a key, by message.key.columns)`,
+      );
 }
 
 /** None if a part has no type: by the rest of the key, different rows would be one. */
