@@ -60,3 +60,11 @@ test("two columns that would be one field are refused, in a value and in a key",
   expect(() => recordOf("s.t", names, ["имя", "код"])).toThrow(refusal);
   expect(recordOf("s.t", names, ["id"]).value).toMatchObject({ after: { id: "id", ___: "имя" } });
 });
+
+test("two tables that get one topic are warned of", () => {
+  const { warnings, recordOf } = taskOf();
+  for (const id of ["s.订单", "s.订单", "s.t"]) recordOf(id, ["id"], ["id"]);
+  expect(warnings).toEqual([]);
+  expect(recordOf("s.用户", ["id"], ["id"]).topic).toBe("p.s.__");
+  expect(warnings.join()).toContain("s.订单 and s.用户 share the topic p.s.__");
+});

@@ -3,6 +3,7 @@
 
 import { version } from "../../../version.ts";
 import { optional, structSchema, type ConnectRecord, type Schema } from "../../data.ts";
+import type { SourceContext } from "../../plugin.ts";
 import type { CaptureConfig } from "./settings.ts";
 
 export const string: Schema = { type: "string" };
@@ -77,6 +78,23 @@ export const transactionBlock: Schema = {
 /** Of a table or collection, such as "public.orders". */
 export function topicOf(config: CaptureConfig, id: string): string {
   return `${config["topic.prefix"]}.${id}`.replaceAll(/[^\w.-]/g, "_");
+}
+
+/** Of each task: by topic, the first table that it has met. */
+const firstTables = new WeakMap<object, Map<string, string>>();
+
+/** topicOf(), with a warning if another table has it too: names in other scripts differ only in their length there. */
+export function claimTopic(context: SourceContext<CaptureConfig>, id: string): string {
+  const topic = topicOf(context.config, id);
+  const firsts = firstTables.get(context) ?? new Map<string, string>();
+  const first = firsts.get(topic) ?? id;
+  firstTables.set(context, firsts.set(topic, first));
+  if (first !== id)
+    context.warn(
+      `topic ${topic}`,
+      `${first} and ${id} share the topic ${topic}, where rows of one key replace each other. Capture one of them by a connector with another topic.prefix`,
+    );
+  return topic;
 }
 
 /** `path`: what follows the prefix, such as "public.orders.Value". */

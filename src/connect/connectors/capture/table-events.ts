@@ -20,11 +20,11 @@ import type { Batch } from "./batch.ts";
 import type { Cell, ColumnType } from "./column-type.ts";
 import {
   avroName,
+  claimTopic,
   int64Schema,
   momentOf,
   schemaName,
   string,
-  topicOf,
   transactionBlock,
 } from "./envelope.ts";
 import { keyRules, nameFilter, type TableConfig } from "./settings.ts";
@@ -102,7 +102,7 @@ export class TableEvents {
     const { config } = context;
     this.table = table;
     this.#context = context;
-    this.#topic = topicOf(config, table.id);
+    this.#topic = claimTopic(context, table.id);
     const isCaptured = nameFilter(config["column.include.list"], config["column.exclude.list"]);
     const isWanted = ({ name }: Column): boolean => isCaptured(`${table.id}.${name}`);
     const all = membersOf(config, table);

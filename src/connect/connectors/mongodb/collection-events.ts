@@ -4,6 +4,7 @@ import type { Buffer } from "node:buffer";
 import { optional, structSchema, type Schema, type Struct } from "../../data.ts";
 import type { Batch } from "../capture/batch.ts";
 import {
+  claimTopic,
   int32,
   int64Schema,
   momentOf,
@@ -12,7 +13,6 @@ import {
   sourceSchema,
   sourceVersion,
   string,
-  topicOf,
   transactionBlock,
   type SnapshotMark,
 } from "../capture/envelope.ts";
@@ -86,7 +86,7 @@ export class CollectionEvents {
     this.#context = context;
     this.#namespace = namespace;
     this.#frame = {
-      topic: topicOf(config, id),
+      topic: claimTopic(context, id),
       keySchema: structSchema(schemaName(config, `${id}.Key`), [["id", string]]),
       valueSchema: structSchema(schemaName(config, `${id}.Envelope`), [
         ["before", json],
