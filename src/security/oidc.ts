@@ -123,6 +123,9 @@ export class Oidc {
 
   #userOf({ name, id, claim }: Provider, { claims, issuedAt, expiresAt }: Verified): Authenticated {
     const user = claims[claim];
+    // By OpenID Connect Core 5.4 a provider may tell it at its UserInfo endpoint alone.
+    if (user === undefined)
+      return badToken(`it has no ${claim}: set ${name} up to put that claim into its tokens`);
     if (!isSubject(user)) return badToken(`its ${claim} must be a text of 1 to 255 characters`);
     if (claim === "email" && claims["email_verified"] !== true)
       return badToken("its email is not verified");

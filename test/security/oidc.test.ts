@@ -107,6 +107,17 @@ test("an email names a user only when it is verified", async () => {
   );
 });
 
+test("a login whose ID token lacks the claim says that the provider must put it there", async () => {
+  await trust({ clientId: "public", claim: "name" });
+  const answer = await finish(await begin());
+  expect(await answer.json()).toMatchObject({
+    status: 401,
+    detail: expect.stringContaining(
+      "it has no name: set corp up to put that claim into its tokens",
+    ),
+  });
+});
+
 test.each(["public", "confidential"])(
   "a %s client logs in by code and PKCE, until the user is revoked",
   async (clientId) => {
