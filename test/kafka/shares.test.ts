@@ -2,6 +2,7 @@
 
 import { afterAll, expect, spyOn, test } from "bun:test";
 import { Waiter } from "../../src/broker/wait-room.ts";
+import { LongRequests } from "../../src/kafka/long-requests.ts";
 import { WaitingFetches } from "../../src/kafka/waiting-fetches.ts";
 import { addAcls } from "../../src/security/acls.ts";
 import { theNode } from "../../src/security/principals.ts";
@@ -112,6 +113,17 @@ test("what a fetch lists takes room while it waits, and without room it does not
   const answer = await ask(client, 1, [[0, 3, accept]], { forgottenTopicsData, maxWaitMs: 30_000 });
   expect(answer).toMatchObject({ error: 0, acknowledgeErrorCode: 0, acquiredRecords: [] });
   expect(enter.mock.calls[0][1]).toEqual({ partitions: 4, recordBytes: 136 });
+});
+
+test("a fetch of a few bytes takes turns and room for all the partitions of its session", async () => {
+  const ask = await memberOf("wide");
+  await using client = await node.logIn(node.admin);
+  const partitions = Array.from({ length: 40 }, (_, partitionIndex) => ({ partitionIndex }));
+  await ask(client, 0, [], { topics: [{ topicId, partitions }], maxRecords: 0 });
+  using queue = spyOn(LongRequests.prototype, "enter");
+  using room = spyOn(WaitingFetches.prototype, "enter");
+  await ask(client, 1, [], { topics: [] });
+  expect([queue.mock.calls.at(0)?.[1], room.mock.calls[0][1].partitions]).toEqual([40, 40]);
 });
 
 test("what is leased when the session has ended counts as no delivery", async () => {

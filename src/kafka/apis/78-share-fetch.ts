@@ -139,14 +139,17 @@ async function fetch(session: ShareSession, request: Request, call: Call) {
   const { epoch } = services.security;
   const { signal } = session.ending;
   const listed = entriesOf(request);
+  await call.widen(Math.max(0, session.places.size - listed));
   const all = [...session.places.values()];
   const refusals = await call.budget.map(all, (place) => refusePlace(place, call));
   const forbidden = all.flatMap((place, at) =>
     refusals[at] ? { ...place, outcome: refusals[at] } : [],
   );
   const waitMs = Math.max(0, Math.min(request.maxWaitMs, limits.waitMsMax, call.session.leftMs));
-  const size = { partitions: listed, recordBytes: acknowledgedBytesOf(request) };
-  using wait = call.waitingFetches.enter({ address: call.address, signal }, size);
+  using wait = call.waitingFetches.enter(
+    { address: call.address, signal },
+    { partitions: Math.max(all.length, listed), recordBytes: acknowledgedBytesOf(request) },
+  );
   const asked = {
     groupId: session.groupId,
     where: services.where,
