@@ -6,7 +6,7 @@ import { refuse, type Refusal } from "../errors.ts";
 import { array, int32, int64, int8, list, string, struct, type Read } from "../schema/field.ts";
 import { addressFields } from "./addresses.ts";
 import type { Call } from "./api.ts";
-import { currentLeader } from "./errors.ts";
+import { currentLeader, errorCode } from "./errors.ts";
 import { longList } from "./request-lists.ts";
 import { nameOfPlace, type ShareSession } from "./share-sessions.ts";
 
@@ -26,7 +26,7 @@ export const partitionFields = {
 
 export const leaderField = struct({ leaderId: int32(), leaderEpoch: int32() });
 
-export const endpointsField = array(addressFields);
+export const endpointsField = array(addressFields, { default: [] });
 
 export interface ShareRequest extends Read<typeof sessionFields> {
   readonly isRenewAck: boolean;
@@ -57,6 +57,11 @@ export function sessionOf(request: ShareRequest, call: Call): ShareSession | Ref
     epoch,
     connection: call.signal,
   });
+}
+
+/** The answer to a request that is refused as a whole. */
+export function refused(refusal: Refusal) {
+  return { errorCode: errorCode(refusal), errorMessage: refusal.detail, responses: [] };
 }
 
 /** Why the caller cannot read the partition; null: it can. */

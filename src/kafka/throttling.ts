@@ -3,7 +3,6 @@
 //
 // Left to others: the buckets (src/security/quotas.ts), the wait itself (connection.ts).
 
-import { storedBytes, type FetchResponse } from "../broker/broker.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import type { RateName } from "../security/quota-table.ts";
@@ -54,11 +53,7 @@ export function fetchBytesMax(call: Call): number {
   return quotas.isEmpty ? Infinity : Math.ceil(quotas.rate(clientOf(call), "consumer_byte_rate"));
 }
 
-export function chargeFetch({ partitions }: FetchResponse, call: Call): void {
-  if (!call.services.security.quotas.isEmpty) chargeFetchedBytes(storedBytes(partitions), call);
-}
-
-export function chargeFetchedBytes(bytes: number, call: Call): void {
+export function chargeFetch(bytes: number, call: Call): void {
   const { quotas } = call.services.security;
   if (!quotas.isEmpty) quotas.charge(clientOf(call), "consumer_byte_rate", bytes);
 }

@@ -1,7 +1,7 @@
 // Record batches out of partitions, as they lie in the log.
 
 import { ownerOf } from "../../authorize.ts";
-import type { FetchedPartition } from "../../broker/broker.ts";
+import { storedBytes, type FetchedPartition } from "../../broker/broker.ts";
 import { limits } from "../../limits.ts";
 import type { Refusal } from "../../errors.ts";
 import { addressFields } from "../addresses.ts";
@@ -259,7 +259,7 @@ async function read(
   const fetched = await readOrWait(asked, limit, call);
   if ("ok" in fetched) return fetched;
   releaseWhenSent(fetched, call);
-  chargeFetch(fetched, call);
+  chargeFetch(storedBytes(fetched.partitions), call);
   let next = 0;
   const outcomes = judged.map((one) => ("topic" in one ? fetched.partitions[next++] : one));
   if (services.security.epoch === epoch) return outcomes;

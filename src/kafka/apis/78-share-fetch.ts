@@ -3,7 +3,7 @@
 // It is answered at the first record: minBytes is not waited for.
 
 import type { Acquired, Place } from "../../broker/shares.ts";
-import { codes, type Refusal } from "../../errors.ts";
+import { codes, refuse, type Refusal } from "../../errors.ts";
 import { limits } from "../../limits.ts";
 import {
   array,
@@ -20,7 +20,7 @@ import {
 } from "../../schema/field.ts";
 import { sleep } from "../../world.ts";
 import { api, ConnectionEnd, type Call } from "../api.ts";
-import { errorCode, errorCodes, fetchErrorCode } from "../errors.ts";
+import { errorCode, fetchErrorCode } from "../errors.ts";
 import { handBack, handBackIfCutOff, leasedBytesOf, leaseInTurn, nothing } from "../leasing.ts";
 import {
   acknowledge,
@@ -31,12 +31,13 @@ import {
   leaseMsOf,
   partitionFields,
   partitionsOf,
+  refused,
   refusePlace,
   sessionFields,
   sessionOf,
 } from "../share-requests.ts";
 import { finalEpoch, nameOfPlace, type ShareSession } from "../share-sessions.ts";
-import { chargeFetchedBytes, fetchBytesMax } from "../throttling.ts";
+import { chargeFetch, fetchBytesMax } from "../throttling.ts";
 import { entriesOf } from "../waiting-fetches.ts";
 
 const requestFields = {
@@ -94,7 +95,7 @@ export const shareFetch = api({
     const { services } = call;
     const named = await partitionsOf(request, call);
     if (request.shareSessionEpoch === 0 && named.some(({ batches }) => batches.length > 0))
-      return { ...refused(null), errorMessage: "A share session begins without acknowledgements" };
+      return refused(refuse("invalid_request", "A share session begins without acknowledgements"));
     const session = sessionOf(request, call);
     if ("ok" in session) return refused(session);
     const added = named.map(({ topicId, partition }) => ({ topicId, partition }));
@@ -126,12 +127,6 @@ export const shareFetch = api({
     };
   },
 });
-
-/** null: the request is invalid. */
-function refused(refusal: Refusal | null) {
-  const code = refusal === null ? errorCodes.invalidRequest : errorCode(refusal);
-  return { errorCode: code, errorMessage: refusal?.detail, responses: [], nodeEndpoints: [] };
-}
 
 /** Trouble that passes is an empty answer: at most errors Java's client ends its application. */
 async function fetch(session: ShareSession, request: Request, call: Call) {
@@ -178,7 +173,7 @@ async function fetch(session: ShareSession, request: Request, call: Call) {
   for (const { outcome, ...place } of partitions)
     if (outcome.ok) session.leased.set(nameOfPlace(place), place);
   handBackIfCutOff(fetched, session, call);
-  chargeFetchedBytes(leasedBytesOf(fetched), call);
+  chargeFetch(leasedBytesOf(fetched), call);
   // A right may have ended while the request waited. With the connection end its leases.
   if (services.security.epoch !== epoch && !stillMay(session, partitions, call))
     throw new ConnectionEnd("A right to lease has ended");

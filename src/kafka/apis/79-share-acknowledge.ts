@@ -13,12 +13,11 @@ import {
   leaseMsOf,
   partitionFields,
   partitionsOf,
+  refused,
   sessionFields,
   sessionOf,
 } from "../share-requests.ts";
 import { finalEpoch } from "../share-sessions.ts";
-
-const none = { responses: [], nodeEndpoints: [] };
 
 export const shareAcknowledge = api({
   key: 79,
@@ -51,10 +50,9 @@ export const shareAcknowledge = api({
     const { services } = call;
     const { shareSessionEpoch, isRenewAck } = request;
     if (shareSessionEpoch === 0)
-      return { errorCode: codes.invalid_share_session_epoch.kafka, ...none };
+      return { errorCode: codes.invalid_share_session_epoch.kafka, responses: [] };
     const session = sessionOf(request, call);
-    if ("ok" in session)
-      return { errorCode: errorCode(session), errorMessage: session.detail, ...none };
+    if ("ok" in session) return refused(session);
     const named = await partitionsOf(request, call);
     const refusals = await acknowledge(named, { session, isRenewAck, call });
     if (shareSessionEpoch === finalEpoch) await services.shareSessions.end(session);

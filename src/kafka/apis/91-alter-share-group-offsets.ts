@@ -1,12 +1,11 @@
 // Sets where a share group without members starts: from there on everything is delivered anew.
 
 import { catchUpWith } from "../../broker/late-metadata.ts";
-import { codes } from "../../errors.ts";
 import { array, int16, int32, int64, noUuid, string, uuid } from "../../schema/field.ts";
 import { api } from "../api.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
 
-const unknown = codes.unknown_topic_or_partition.kafka;
+const unknown = errorCodes.unknownTopicOrPartition;
 
 export const alterShareGroupOffsets = api({
   key: 91,

@@ -1,7 +1,6 @@
 // Makes a share group without members forget topics: it begins them anew, as share.auto.offset.reset says.
 
 import { catchUpWith } from "../../broker/late-metadata.ts";
-import { codes } from "../../errors.ts";
 import { array, int16, int32, noUuid, string, uuid } from "../../schema/field.ts";
 import { api } from "../api.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
@@ -34,7 +33,7 @@ export const deleteShareGroupOffsets = api({
         return { topicName, topicId: noUuid, errorCode: errorCodes.topicAuthorizationFailed };
       await catchUpWith(broker, [{ topic: topicName }]);
       const { topicId = noUuid } = broker.topics.named(topicName) ?? {};
-      const errorCode = topicId === noUuid ? codes.unknown_topic_or_partition.kafka : 0;
+      const errorCode = topicId === noUuid ? errorCodes.unknownTopicOrPartition : 0;
       return { topicName, topicId, errorCode };
     });
     const topicIds = responses.flatMap(({ topicId, errorCode }) =>
