@@ -49,9 +49,9 @@ export function sessionOf(request: ShareRequest, call: Call): ShareSession | Ref
     return refuse("invalid_request", `A group and a member have 1 to ${nameCharsMax} characters`);
   if (!call.may("read", { type: "group", name: groupId }))
     return refuse("group_authorization_failed", `Not authorized for ${groupId}`);
-  const owner = ownerOf(call.caller);
   return call.services.shareSessions.of({
-    owner,
+    owner: ownerOf(call.caller),
+    principal: call.caller.principal,
     groupId,
     memberId,
     epoch,

@@ -7,12 +7,15 @@
 
 import type { Place } from "../broker/shares.ts";
 import { refuse, type Refusal } from "../errors.ts";
+import { Sums } from "../sums.ts";
 
 /** At one node, and the partitions of all of them together. */
 const sessionsMax = 10_000;
 const placesMax = 500_000;
 /** One connection cannot take them all. */
 const perConnection = { sessionsMax: 16, placesMax: 10_000 };
+/** Nor can one principal: it gets no more than this many times what then stays free. */
+const timesFreeMax = 4;
 const epochMax = 2 ** 31 - 1;
 export const finalEpoch = -1;
 
@@ -20,6 +23,7 @@ export const nameOfPlace = ({ topicId, partition }: Place): string => `${topicId
 
 export interface ShareSession {
   readonly key: string;
+  readonly principal: string;
   readonly groupId: string;
   readonly holder: string;
   /** Those that it fetches, and those of which it may hold records; by nameOfPlace(). */
@@ -37,6 +41,8 @@ export interface ShareSession {
 
 export interface SessionRequest {
   readonly owner: string;
+  /** Whose room it takes: one principal may have many owners. */
+  readonly principal: string;
   readonly groupId: string;
   readonly memberId: string;
   readonly epoch: number;
@@ -53,7 +59,9 @@ export class ShareSessions {
   readonly #parts: SessionsParts;
   readonly #sessions = new Map<string, ShareSession>();
   readonly #byConnection = new WeakMap<AbortSignal, Set<ShareSession>>();
-  #places = 0;
+  /** Of sessions, and of their partitions; by principal. */
+  readonly #counts = new Sums<string>();
+  readonly #places = new Sums<string>();
 
   constructor(parts: SessionsParts) {
     this.#parts = parts;
@@ -79,13 +87,15 @@ export class ShareSessions {
     session: ShareSession,
     { added, forgotten }: Readonly<Record<"added" | "forgotten", readonly Place[]>>,
   ): Refusal | null {
-    const { places } = session;
+    const { places, principal } = session;
     if (session.ending.signal.aborted) return null;
-    this.#places -= places.size;
+    const before = places.size;
     for (const place of added) places.set(nameOfPlace(place), place);
     for (const place of forgotten) places.delete(nameOfPlace(place));
-    this.#places += places.size;
-    if (places.size <= perConnection.placesMax && this.#places <= placesMax) return null;
+    const more = places.size - before;
+    const fits = more <= roomFor(principal, this.#places, placesMax);
+    this.#places.add(principal, more);
+    if (fits && places.size <= perConnection.placesMax) return null;
     void this.end(session);
     return refuse("share_session_limit_reached", "There is no room for so many partitions");
   }
@@ -95,28 +105,32 @@ export class ShareSessions {
     if (!session.ending.signal.aborted) {
       this.#sessions.delete(session.key);
       this.#byConnection.get(session.connection)?.delete(session);
-      this.#places -= session.places.size;
+      this.#counts.add(session.principal, -1);
+      this.#places.add(session.principal, -session.places.size);
       session.ending.abort();
     }
     return this.#parts.release(session);
   }
 
   /** Who begins anew keeps what he holds, as in Kafka. */
-  #begin(key: string, { groupId, connection }: SessionRequest): ShareSession | Refusal {
+  #begin(key: string, request: SessionRequest): ShareSession | Refusal {
+    const { principal, groupId, connection } = request;
     const own = this.#ofConnection(connection);
     const known = this.#sessions.get(key);
     if (known !== undefined) this.#byConnection.get(known.connection)?.delete(known);
-    const isFull = known === undefined && this.#sessions.size >= sessionsMax;
+    const isFull = known === undefined && roomFor(principal, this.#counts, sessionsMax) < 1;
     if (isFull || own.size >= perConnection.sessionsMax || connection.aborted) {
       if (known !== undefined) void this.end(known);
       return refuse("share_session_limit_reached", "There is no room for another share session");
     }
-    if (known !== undefined) {
+    if (known === undefined) this.#counts.add(principal, 1);
+    else {
       known.ending.abort();
       known.ending = new AbortController();
     }
     const session = known ?? {
       key,
+      principal,
       groupId,
       holder: this.#parts.newHolder(),
       places: new Map(),
@@ -125,7 +139,7 @@ export class ShareSessions {
       epoch: 1,
       connection,
     };
-    this.#places -= session.places.size;
+    this.#places.add(session.principal, -session.places.size);
     session.places.clear();
     session.epoch = 1;
     session.connection = connection;
@@ -144,4 +158,10 @@ export class ShareSessions {
     });
     return own;
   }
+}
+
+/** How much more the principal may take of `max`; 0 or more. */
+function roomFor(principal: string, taken: Sums<string>, max: number): number {
+  const free = max - taken.total;
+  return Math.max(0, (timesFreeMax * free - taken.of(principal)) / (timesFreeMax + 1));
 }
