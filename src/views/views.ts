@@ -8,12 +8,12 @@
 import { mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
+import { namesOf } from "../app-names.ts";
 import type { Broker } from "../broker/broker.ts";
 import type { Tail, TailEvent } from "./tail.ts";
 import { Fault, isDamaged, stoppingFault } from "../errors.ts";
 import { openSqlite, type Connection } from "../journal/sqlite.ts";
 import { incarnationOf, isPastIncarnation } from "../records/incarnation.ts";
-import { namesOf } from "../streams/runtime/changelog-format.ts";
 import { appIn } from "../streams/runtime/view-row.ts";
 import { pause, type Timer, type World } from "../world.ts";
 import { Pulls, type PullsOptions } from "../sql/pull.ts";

@@ -1,9 +1,9 @@
 // The life of persistent queries, as the node that took the statement sees it: their start, their state, what they leave.
 
+import { namesOf } from "../../app-names.ts";
 import type { Broker } from "../../broker/broker.ts";
 import { granted } from "../../errors.ts";
 import { firstOf, type Jobs, type JobSpec } from "../../jobs/job.ts";
-import { namesOf } from "../../streams/runtime/changelog-format.ts";
 import { topicOfView } from "../../views/table.ts";
 import type { Views } from "../../views/views.ts";
 import type { PersistentQuery } from "../catalogue.ts";

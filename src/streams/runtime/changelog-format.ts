@@ -47,19 +47,6 @@ export interface EpochEnd {
 /** By topic. */
 export type Positions = Readonly<Record<string, TopicPosition>>;
 
-/** One prefix of an ACL covers all that an app needs for itself. */
-export const namesOf = (app: string) =>
-  ({
-    changelog: `${app}-changelog`,
-    repartition: (step: string) => `${app}-repartition-${step}`,
-    deadLetters: `${app}-dead-letters`,
-    /** The group that hears its positions. */
-    lagGroup: app,
-    /** The group of its processes. */
-    owners: `${app}-owners`,
-    fence: (shard: number) => `${app}-${shard}`,
-  }) as const;
-
 /** Who has not seen a changelog's end for longer may have missed tombstones that are gone. */
 export const trustMsOf = (deleteRetentionMs: string | number | undefined): number =>
   Number(deleteRetentionMs ?? defaultDeleteRetentionMs) / 2;

@@ -14,6 +14,7 @@ import {
   type ReadRecord,
   type Topic,
 } from "../../../edge/client/client.ts";
+import { namesOf } from "../../app-names.ts";
 import { findTopic, hasCode } from "../../jobs/client-errors.ts";
 import { Fault } from "../../errors.ts";
 import { limits } from "../../limits.ts";
@@ -24,7 +25,6 @@ import type { World } from "../../world.ts";
 import {
   damageText,
   defaultDeleteRetentionMs,
-  namesOf,
   trustMsOf,
   type ChangelogRecord,
 } from "./changelog-format.ts";

@@ -4,8 +4,8 @@
 // Two may believe for a moment that they own a shard: the fence decides (changelog.ts), and the loser asks here again.
 
 import type { Client } from "../../../edge/client/client.ts";
+import { namesOf } from "../../app-names.ts";
 import { hasCode } from "../../jobs/client-errors.ts";
-import { namesOf } from "./changelog-format.ts";
 
 const sessionTimeoutMs = 6_000;
 export const heartbeatMs = 1_000;

@@ -1,6 +1,7 @@
 // A task from one fencing to the next doubt: it restores, then commits epoch after epoch. Whatever it throws, it is over.
 
 import type { RivuletError } from "../../../edge/client/client.ts";
+import { namesOf } from "../../app-names.ts";
 import type { InputRecord, OutputRecord } from "../../dataflow/ports.ts";
 import { Fault, messageOf } from "../../errors.ts";
 import { findTopic, lacksTopic, unless } from "../../jobs/client-errors.ts";
@@ -8,7 +9,6 @@ import { limits } from "../../limits.ts";
 import { absentInputs, positionsAfter } from "./absent-inputs.ts";
 import {
   jsonRecord,
-  namesOf,
   tagged,
   tags,
   type ChangelogRecord,

@@ -2,11 +2,12 @@
 // topics, whose records are deleted once they were dealt with. Nothing depends on either, so a failure is only warned of.
 
 import type { Client } from "../../../edge/client/client.ts";
+import { namesOf } from "../../app-names.ts";
 import { messageOf } from "../../errors.ts";
 import { portions } from "../../portions.ts";
 import { positionsPerRequestMax } from "../../records/cursor.ts";
 import type { World } from "../../world.ts";
-import { namesOf, type Positions } from "./changelog-format.ts";
+import { type Positions } from "./changelog-format.ts";
 import { withDeadline } from "./waiting.ts";
 
 export interface ProgressParts {

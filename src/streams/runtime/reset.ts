@@ -3,9 +3,9 @@
 // Promise: the changelog goes last, so a reset that was broken off can be run again. Left to others: stopping the app first.
 
 import type { Client } from "../../../edge/client/client.ts";
+import { namesOf } from "../../app-names.ts";
 import { findTopic, unless } from "../../jobs/client-errors.ts";
 import { topicOfView } from "../../views/table.ts";
-import { namesOf } from "./changelog-format.ts";
 import { claimOf } from "./view-row.ts";
 
 /** `views`: the items of GET /v1/views. Resolves with the topics that were deleted. Rejects with RivuletError. */

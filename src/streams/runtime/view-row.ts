@@ -5,6 +5,7 @@
 // Promise: a row carries its own JSON text, so every node answers with the very text that the app made.
 
 import { Buffer } from "node:buffer";
+import { namesOf } from "../../app-names.ts";
 import { findTopic, unless } from "../../jobs/client-errors.ts";
 import { pack } from "msgpackr";
 import type { Client } from "../../../edge/client/client.ts";
@@ -13,7 +14,7 @@ import type { View, ViewRow } from "../../dataflow/ports.ts";
 import type { ViewChange } from "../../dataflow/topology.ts";
 import { Fault } from "../../errors.ts";
 import { topicOfView, type ViewColumn } from "../../views/table.ts";
-import { namesOf, tags, textOf, type ChangelogRecord } from "./changelog-format.ts";
+import { tags, textOf, type ChangelogRecord } from "./changelog-format.ts";
 import { topicOrNew } from "./changelog.ts";
 
 export interface ViewDefinition {
