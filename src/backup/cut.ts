@@ -6,6 +6,7 @@
 // committed; no group has read beyond the ends. A caller that may not read all it asks for is refused, never given a part.
 // Left to others: the records (partition-copy.ts).
 
+import { namesOf } from "../app-names.ts";
 import { theCluster } from "../authorize.ts";
 import { askEveryCoordinator, transactionsTopic } from "../broker/coordinators.ts";
 import { isSoleTable } from "../broker/internal-shapes.ts";
@@ -26,22 +27,12 @@ import { requireAuth, savedAccess } from "./access.ts";
 import { lastBackupChange, takesOver } from "./age.ts";
 import { notesOnLeftOut, savedDefinitions } from "./definitions.ts";
 import { savedGroups, withConfigs } from "./groups.ts";
+import type { SavedGroup } from "./manifest.ts";
 import { selectorOf, type Answer, type CutTopic, type Question } from "./protocol.ts";
 import { savedStreams } from "./durable-streams.ts";
 import { savedS2Streams } from "./s2-streams.ts";
 
 const markers = { looksMax: 200, lookMs: 5 } as const;
-
-/** The order in which bounds are noted. An app's epoch without outputs is no transaction, and so goes on meanwhile: the positions
- *  in its changelog must lie neither before a repartition topic's start nor beyond an input's end. Schemas come last, or a
- *  record could name one that the backup lacks, and whose id would be given anew. */
-const turns = ["repartition", "changelog", "other", "schemas"] as const;
-
-function turnOf(topic: string): (typeof turns)[number] {
-  if (topic === schemasTopic) return "schemas";
-  if (topic.includes("-repartition-")) return "repartition";
-  return topic.endsWith("-changelog") ? "changelog" : "other";
-}
 
 export async function takeCut(asked: Asked, question: Question<"cut">): Promise<Answer<"cut">> {
   const { broker, security, caller, world } = asked;
@@ -57,15 +48,7 @@ export async function takeCut(asked: Asked, question: Question<"cut">): Promise<
     const { topics, notes } = selected(asked, question);
     const groups = await savedGroups(asked, new Set(topics.map(({ name }) => name)));
     const takenAt = world.now();
-    const cuts = new Map<TopicState, CutTopic>();
-    for (const turn of turns) {
-      const some = topics.filter(({ name }) => turnOf(name) === turn);
-      await mapBounded(some, async (one) => cuts.set(one, await cutOf(asked, one)));
-    }
-    const { schemas = [], other = [] } = Object.groupBy(topics, ({ name }) =>
-      name === schemasTopic ? "schemas" : "other",
-    );
-    return { takenAt, groups, notes, topics: [...schemas, ...other].map((one) => cuts.get(one)!) };
+    return { takenAt, groups, notes, topics: await cutsOf(asked, topics, groups) };
   };
   // Logs that sleep hold their elections now, while nobody waits.
   await look();
@@ -154,6 +137,24 @@ function selected(asked: Asked, { topics: patterns, storedIn }: Selection) {
       return why === false;
     });
   return { topics, notes };
+}
+
+/** An app's epoch without outputs is no transaction, and so goes on meanwhile: the positions in its changelog must lie neither
+ *  before a repartition topic's start nor beyond an input's end. In the order of copying, for an app soon empties those topics. */
+async function cutsOf(asked: Asked, topics: readonly TopicState[], groups: readonly SavedGroup[]) {
+  // A name alone does not tell: an input may be called users-changelog. An app has a group of its name.
+  const names = new Set(topics.map(({ name }) => name));
+  const apps = groups.map((one) => namesOf(one.groupId)).filter((app) => names.has(app.changelog));
+  const kinds = Object.groupBy(topics, ({ name }) => {
+    if (apps.some((app) => name.startsWith(app.repartition("")))) return "repartition";
+    if (apps.some((app) => name === app.changelog)) return "changelog";
+    return name === schemasTopic ? "schemas" : "other";
+  });
+  const note = (some: readonly TopicState[] = []) => mapBounded(some, (one) => cutOf(asked, one));
+  const ofApps = [...(await note(kinds.repartition)), ...(await note(kinds.changelog))];
+  const others = await note(kinds.other);
+  // Last, or a record could name a schema that the backup lacks, and whose id would be given anew.
+  return [...(await note(kinds.schemas)), ...ofApps, ...others];
 }
 
 async function cutOf({ broker }: Asked, topic: TopicState): Promise<CutTopic> {

@@ -1,8 +1,10 @@
 // What comes back of a log: transactions, gaps, deletions, and logs that change under a backup.
 
 import { afterAll, expect, spyOn, setDefaultTimeout, test } from "bun:test";
+import { connect } from "../../edge/client/client.ts";
 import type { Cluster } from "../../src/backup/cluster-client.ts";
 import type { Manifest } from "../../src/backup/manifest.ts";
+import type { Question } from "../../src/backup/protocol.ts";
 import { planRestore, restore } from "../../src/backup/restore.ts";
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
 import { granted } from "../../src/errors.ts";
@@ -11,7 +13,7 @@ import { offsetsSkipped } from "../../src/quantities.ts";
 import { systemWorld } from "../../src/world.ts";
 import { SimulatedBucket } from "../tier/simulated-bucket.ts";
 import { Stream } from "../world/random.ts";
-import { newFolder, startSite, watched, type Folder } from "./site.ts";
+import { newFolder, startSite, watched, type Folder, type Site } from "./site.ts";
 
 setDefaultTimeout(60_000);
 
@@ -410,14 +412,21 @@ test("no record is in a backup without the schemas that were there before it", a
   expect(ends).toEqual({ typed: written, _schemas: (await site.read("_schemas")).length });
 });
 
-test.each(["a-input", "app-repartition-1"])(
+/** As the app "app" does after its first epoch. */
+function tellLag({ url, admin }: Site, topic: string) {
+  const offsets = { group: "app", offsets: [{ topic, partition: 0, offset: 0 }] };
+  return connect(url, { token: admin }).atomically([], { offsets });
+}
+
+test.each(["a-input", "users-changelog", "eu-repartition-in", "app-repartition-1"])(
   "an app that works on while the ends are noted can go on in %s",
   async (input) => {
     using folder = newFolder();
     await using site = await startSite();
     const { records } = site.broker;
     for (const topic of [input, "app-changelog"]) await site.create(topic);
-    const isPurged = input !== "a-input";
+    await tellLag(site, input);
+    const isPurged = input === "app-repartition-1";
     // A repartition topic is written by transactions, which a cut holds.
     if (isPurged) await site.write(input, ["a=1", "b=2", "c=3"]);
     const ask = records.currentBounds.bind(records);
@@ -435,6 +444,25 @@ test.each(["a-input", "app-repartition-1"])(
     expect(saved["app-changelog"].end).toBeWithin(saved[input].start, saved[input].end + 1);
   },
 );
+
+test("a repartition topic is copied before other topics give its app the time to empty it", async () => {
+  using folder = newFolder();
+  await using site = await startSite();
+  const work = "app-repartition-1";
+  await site.create("a-wide", 8);
+  for (const topic of ["app-changelog", work]) await site.create(topic);
+  await tellLag(site, work);
+  const begun: string[] = [];
+  const through: Cluster = {
+    ...site.cluster,
+    ask(verb, question) {
+      if (verb === "compare") begun.push((question as Question<"compare">).topic);
+      return site.cluster.ask(verb, question);
+    },
+  };
+  await site.backUp(folder, {}, through);
+  expect(begun[0]).toBe(work);
+});
 
 test("a key that was purged does not live again when delete.retention.ms has been raised since", async () => {
   using folder = newFolder();
