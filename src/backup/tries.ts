@@ -1,6 +1,7 @@
 // How the commands wait: requests with a time limit, tried again for about a minute, and a few at once.
 
 import { reasonOf } from "../../edge/client/attempt.ts";
+import { RivuletError } from "../../edge/client/errors.ts";
 import type { World } from "../world.ts";
 
 export interface Patience {
@@ -39,7 +40,9 @@ export async function tryPatiently<T>(
       if (abort.signal.aborted) lateTries += 1;
       if (tries === triesMax || lateTries === lateTriesMax || !mayPass(thrown, tries)) throw thrown;
       if (world.monotonic() >= sayAt) {
-        say?.(`Still trying: ${reasonOf(thrown)}`);
+        // The client's own errors quote their causes already.
+        const reason = thrown instanceof RivuletError ? thrown.message : reasonOf(thrown);
+        say?.(`Still trying: ${reason}`);
         sayAt = Infinity;
       }
     } finally {

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { connectionFailed } from "../../edge/client/attempt.ts";
 import { tryPatiently } from "../../src/backup/tries.ts";
 import { StillWorld } from "../world/virtual-world.ts";
 
@@ -15,6 +16,18 @@ test.each([
   };
   await tryPatiently(patience, request, () => true).catch(() => null);
   expect(said).toEqual(wanted);
+});
+
+test("why no node answers is said once in the line", async () => {
+  const world = new StillWorld();
+  const said: string[] = [];
+  const patience = { world, pause: async () => {}, say: (words: string) => void said.push(words) };
+  const request = () => {
+    world.advance(10_000);
+    return Promise.reject(connectionFailed(new Error("refused"), "POST /"));
+  };
+  await tryPatiently(patience, request, () => true).catch(() => null);
+  expect(said).toEqual(["Still trying: POST /: refused"]);
 });
 
 test.each([
