@@ -142,13 +142,20 @@ function selected(asked: Asked, { topics: patterns, storedIn }: Selection) {
 /** An app's epoch without outputs is no transaction, and so goes on meanwhile: the positions in its changelog must lie neither
  *  before a repartition topic's start nor beyond an input's end. In the order of copying, for an app soon empties those topics. */
 async function cutsOf(asked: Asked, topics: readonly TopicState[], groups: readonly SavedGroup[]) {
-  // A name alone does not tell: an input may be called users-changelog. An app has a group of its name.
+  // An input may be called users-changelog, which the app's group tells. The rest goes by name: an app runs without a group too.
   const names = new Set(topics.map(({ name }) => name));
-  const apps = groups.map((one) => namesOf(one.groupId)).filter((app) => names.has(app.changelog));
+  const inputs = new Set(
+    groups.flatMap(({ groupId, offsets }) => {
+      const app = namesOf(groupId);
+      const read = names.has(app.changelog) ? offsets.map(({ topic }) => topic) : [];
+      return read.filter((topic) => !topic.startsWith(app.repartition("")));
+    }),
+  );
   const kinds = Object.groupBy(topics, ({ name }) => {
-    if (apps.some((app) => name.startsWith(app.repartition("")))) return "repartition";
-    if (apps.some((app) => name === app.changelog)) return "changelog";
-    return name === schemasTopic ? "schemas" : "other";
+    if (name === schemasTopic) return "schemas";
+    if (inputs.has(name)) return "other";
+    if (name.includes("-repartition-")) return "repartition";
+    return name.endsWith("-changelog") ? "changelog" : "other";
   });
   const note = (some: readonly TopicState[] = []) => mapBounded(some, (one) => cutOf(asked, one));
   const ofApps = [...(await note(kinds.repartition)), ...(await note(kinds.changelog))];

@@ -413,19 +413,28 @@ test("no record is in a backup without the schemas that were there before it", a
 });
 
 /** As the app "app" does after its first epoch. */
-function tellLag({ url, admin }: Site, topic: string) {
-  const offsets = { group: "app", offsets: [{ topic, partition: 0, offset: 0 }] };
+function tellLag({ url, admin }: Site, topic: string, group = "app") {
+  const offsets = { group, offsets: [{ topic, partition: 0, offset: 0 }] };
   return connect(url, { token: admin }).atomically([], { offsets });
 }
 
-test.each(["a-input", "users-changelog", "eu-repartition-in", "app-repartition-1"])(
-  "an app that works on while the ends are noted can go on in %s",
-  async (input) => {
+test.each([
+  ["a-input", ["app"]],
+  ["users-changelog", ["app"]],
+  ["eu-repartition-in", ["app"]],
+  ["app-repartition-1", ["app"]],
+  // An app runs without its group too.
+  ["a-input", []],
+  ["app-repartition-1", []],
+  ["users-changelog", ["app", "users"]],
+])(
+  "an app that works on while the ends are noted can go on in %s, with the groups %j",
+  async (input, groups) => {
     using folder = newFolder();
     await using site = await startSite();
     const { records } = site.broker;
     for (const topic of [input, "app-changelog"]) await site.create(topic);
-    await tellLag(site, input);
+    for (const group of groups) await tellLag(site, input, group);
     const isPurged = input === "app-repartition-1";
     // A repartition topic is written by transactions, which a cut holds.
     if (isPurged) await site.write(input, ["a=1", "b=2", "c=3"]);
