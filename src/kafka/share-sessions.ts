@@ -5,6 +5,7 @@
 // Promise: a session is its caller's alone; when it ends, or the connection that began it, what it holds comes again at once.
 // Left to others: who holds what (the broker).
 
+import { anonymous } from "../authorize.ts";
 import type { Place } from "../broker/shares.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { Sums } from "../sums.ts";
@@ -163,5 +164,7 @@ export class ShareSessions {
 /** How much more the principal may take of `max`; 0 or more. */
 function roomFor(principal: string, taken: Sums<string>, max: number): number {
   const free = max - taken.total;
+  // Where nobody logs in, all callers are one, as in fair-share.ts.
+  if (principal === anonymous.principal) return free;
   return Math.max(0, (timesFreeMax * free - taken.of(principal)) / (timesFreeMax + 1));
 }

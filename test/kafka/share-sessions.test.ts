@@ -38,3 +38,7 @@ test.each([
   await Promise.all([...first, ...second].map((one) => sessions.end(one)));
   expect(takeAll("User:eve", each).length).toBe(counts[0] - 1);
 });
+
+test("where nobody logs in, the one principal may have all", () => {
+  expect(node().takeAll("User:ANONYMOUS", 50)).toHaveLength(10_000);
+});
