@@ -65,7 +65,7 @@ export interface SinkPartition extends Origin {
   readonly topicId: string;
   /** Of the whole topic. When that changes, or the topics do, the task flushes, closes and opens again. */
   readonly partitionCount: number;
-  /** Its end when the task opened. */
+  /** Its end when the task opened. Without `needsEnds` it may be 0 while its leader is away. */
   readonly end: number;
 }
 
@@ -119,6 +119,8 @@ export interface Source<Table extends ConfigTable = ConfigTable> extends Definit
 
 export interface Sink<Table extends ConfigTable = ConfigTable> extends Definition<Table> {
   readonly type: "sink";
+  /** It relies on the `end` of its partitions: a task opens only when all of them have a leader. */
+  readonly needsEnds?: boolean;
   /** Left out: tasksMax. */
   plan?(config: ConfigOf<Table>, tasksMax: number): number;
   open(context: SinkContext<ConfigOf<Table>>): SinkWriter | Promise<SinkWriter>;

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { connect } from "../../edge/client/client.ts";
 import type { ConnectorSpec } from "../../src/connect/connector-spec.ts";
+import { searchSink } from "../../src/connect/connectors/search/search.ts";
 import { sqlSink } from "../../src/connect/connectors/sql/sink.ts";
 import { RetriableError } from "../../src/connect/plugin.ts";
 import { assign, describe } from "../../src/connect/runtime/assignment.ts";
@@ -137,6 +138,23 @@ test("a task does not wait for the leader of another task's partition", async ()
   await cluster.kill(await cluster.leaderOf("half", 1));
   expect(await placesOf(index)).toMatchObject([{ partition: 0, offset: 1 }]);
 }, 20_000);
+
+test("a sink that goes on waits for no leader, unless it needs the ends as the search sink does", async () => {
+  database.exec("CREATE TABLE resumed (id)");
+  await broker.send("resumed", [{ value: { id: 1 } }]);
+  await copy("resumed", 1);
+  await broker.send("resumed", [{ value: { id: 2 } }]);
+  using reads = spyOn(client, "read");
+  // Such a read waits as long as one of its partitions has no leader.
+  const hasWaited = () =>
+    reads.mock.calls.some(([topic, how]) => topic === "resumed" && how?.from === "latest");
+  await copy("resumed", 2);
+  expect(hasWaited()).toBe(false);
+  await broker.send("resumed", [{ value: { id: 3 } }]);
+  Object.assign(sqlSink, { needsEnds: searchSink.needsEnds });
+  await copy("resumed", 3).finally(() => Reflect.deleteProperty(sqlSink, "needsEnds"));
+  expect(hasWaited()).toBe(true);
+});
 
 test("a task is told the ends of more partitions than one request names", async () => {
   await broker.createTopic("wide", { partitions: 1_000 });

@@ -81,6 +81,7 @@ async function expectSmallCommits(commit: (client: Client) => Promise<unknown>):
   await commit({
     admin: {
       describeTopic: async (name: string) => ({ name, topicId, partitions }),
+      listPartitions: async () => places.map((one) => ({ ...one, highWatermark: one.offset })),
     },
     raiseFence: async () => null,
     async read(_: string, { partitions: named }: { partitions?: number[] }) {

@@ -61,7 +61,12 @@ export const seenBySink = (one: Assigned): SinkPartition => ({
 export async function assign(
   client: Client,
   { name, task }: Pick<ConnectorContext<unknown>, "name" | "task">,
-  of: { readonly topics: readonly Topic[]; readonly reset: "earliest" | "latest" },
+  of: {
+    readonly topics: readonly Topic[];
+    readonly reset: "earliest" | "latest";
+    /** Where the group has offsets, `end` may be too low. */
+    readonly mayLackEnds?: boolean;
+  },
 ): Promise<Assigned[]> {
   const stored = new Map(
     (await groupOffsets(client, name)).map((one) => [placeOf(one), one.offset]),
@@ -71,18 +76,34 @@ export async function assign(
     const first = murmur2(new TextEncoder().encode(topic)) >>> 1;
     const all = Array.from({ length: partitionCount }, (_, partition) => partition);
     const own = all.filter((partition) => (first + partition) % task.count === task.index);
-    for (const partitions of portions(own, partitionsPerQueryMax)) {
-      // A list of partitions may have 0 for one whose leader is away; a list of offsets waits for those of other tasks too.
-      const page = await client.read(topic, { from: "latest", partitions });
-      for (const { partition, logStartOffset, nextOffset, highWatermark } of page.partitions) {
-        const committed = stored.get(placeOf({ topic, partition }));
-        const isAtEnd = committed === undefined && of.reset === "latest";
-        const end = isAtEnd ? nextOffset : highWatermark;
-        const offset = committed ?? (isAtEnd ? end : logStartOffset);
-        const place = { topic, topicId, restoredAt, partition, partitionCount };
-        assigned.push({ ...place, offset, end, logStartOffset });
-      }
+    const committedIn = (partition: number) => stored.get(placeOf({ topic, partition }));
+    // Else one partition without a leader would keep the task from all its other topics.
+    const goesOn = of.mayLackEnds && own.every((partition) => committedIn(partition) !== undefined);
+    for (const one of await (goesOn ? knownBounds : toldBounds)(client, topic, own)) {
+      const { partition, logStartOffset, nextOffset, highWatermark } = one;
+      const committed = committedIn(partition);
+      const isAtEnd = committed === undefined && of.reset === "latest";
+      const end = isAtEnd ? nextOffset : highWatermark;
+      const offset = committed ?? (isAtEnd ? end : logStartOffset);
+      const place = { topic, topicId, restoredAt, partition, partitionCount };
+      assigned.push({ ...place, offset, end, logStartOffset });
     }
   }
   return assigned;
+}
+
+/** Waits for no leader, and may have 0 for a partition whose leader is away. */
+async function knownBounds(client: Client, topic: string, partitions: readonly number[]) {
+  const wanted = new Set(partitions);
+  return (await client.admin.listPartitions(topic))
+    .filter(({ partition }) => wanted.has(partition))
+    .map((one) => ({ ...one, nextOffset: one.highWatermark }));
+}
+
+/** Waits for the leaders of these partitions. A list of offsets would wait for those of other tasks too. */
+async function toldBounds(client: Client, topic: string, partitions: readonly number[]) {
+  const all = [];
+  for (const some of portions(partitions, partitionsPerQueryMax))
+    all.push(...(await client.read(topic, { from: "latest", partitions: some })).partitions);
+  return all;
 }

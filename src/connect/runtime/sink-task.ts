@@ -181,7 +181,9 @@ export class SinkSession {
     const topics = await this.#look();
     this.#shape = shapeOf(topics);
     const reset = this.#settings["consumer.override.auto.offset.reset"];
-    return await assign(this.#task.client, this.#instance.context, { topics, reset });
+    const { module, context } = this.#instance;
+    const mayLackEnds = module.needsEnds !== true;
+    return await assign(this.#task.client, context, { topics, reset, mayLackEnds });
   }
 
   /** Makes their topic, and finds those that somebody wants tried again. */

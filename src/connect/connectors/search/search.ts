@@ -21,6 +21,8 @@ export const searchSink = defineSink({
   ],
   doc: "Keeps an Elasticsearch or OpenSearch index equal to a topic.",
   config: settings,
+  // It stores them for good, as where a topic grew.
+  needsEnds: true,
   validate: (_config, raw) =>
     unsupported(raw, {
       "data.stream.type": /^none$/i,
