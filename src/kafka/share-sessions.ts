@@ -5,9 +5,9 @@
 // Promise: a session is its caller's alone; when it ends, or the connection that began it, what it holds comes again at once.
 // Left to others: who holds what (the broker).
 
-import { anonymous } from "../authorize.ts";
 import type { Place } from "../broker/shares.ts";
 import { refuse, type Refusal } from "../errors.ts";
+import { shareLeft } from "../fair-share.ts";
 import { Sums } from "../sums.ts";
 
 /** At one node, and the partitions of all of them together. */
@@ -15,8 +15,6 @@ const sessionsMax = 10_000;
 const placesMax = 500_000;
 /** One connection cannot take them all. */
 const perConnection = { sessionsMax: 16, placesMax: 10_000 };
-/** Nor can one principal: it gets no more than this many times what then stays free. */
-const timesFreeMax = 4;
 const epochMax = 2 ** 31 - 1;
 export const finalEpoch = -1;
 
@@ -161,10 +159,5 @@ export class ShareSessions {
   }
 }
 
-/** How much more the principal may take of `max`; 0 or more. */
-function roomFor(principal: string, taken: Sums<string>, max: number): number {
-  const free = max - taken.total;
-  // Where nobody logs in, all callers are one, as in fair-share.ts.
-  if (principal === anonymous.principal) return free;
-  return Math.max(0, (timesFreeMax * free - taken.of(principal)) / (timesFreeMax + 1));
-}
+const roomFor = (principal: string, sums: Sums<string>, max: number): number =>
+  shareLeft(principal, { max, taken: sums.total, own: () => sums.of(principal) });

@@ -24,8 +24,8 @@ function node() {
 }
 
 test.each([
-  ["sessions", 1, [8_000, 1_600]],
-  ["partitions", 10_000, [40, 8]],
+  ["sessions", 1, [5_000, 2_500]],
+  ["partitions", 10_000, [25, 12]],
 ])("a principal that takes all the %s it can leaves room for others", async (_, each, counts) => {
   const { sessions, open, takeAll } = node();
   const first = takeAll("User:eve", each);
@@ -36,7 +36,7 @@ test.each([
   // What somebody has stays hers, however much the others take.
   expect(sessions.change(first[0], { added: places(each), forgotten: [] })).toBeNull();
   await Promise.all([...first, ...second].map((one) => sessions.end(one)));
-  expect(takeAll("User:eve", each).length).toBe(counts[0] - 1);
+  expect(takeAll("User:eve", each).length).toBe(counts[0]);
 });
 
 test("where nobody logs in, the one principal may have all", () => {
