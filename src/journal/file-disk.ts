@@ -234,7 +234,7 @@ export class FileDisk implements Disk {
   }
 }
 
-/** [slab, start, length]; private bytes go along once, as slab -1 - i. */
+/** [slab, start, length]; private bytes go along as slab -1 - i. A message copies the same bytes only once. */
 function placeOf(piece: Piece, own: Uint8Array[], used: Set<number>): [number, number, number] {
   if (!(piece instanceof Uint8Array) && piece.slab >= 0) {
     used.add(piece.slab);
@@ -242,9 +242,8 @@ function placeOf(piece: Piece, own: Uint8Array[], used: Set<number>): [number, n
   }
   const bytes = bytesOf(piece);
   if (bytes.buffer === zeroBytes.buffer) return [0, 0, bytes.length];
-  const known = own.indexOf(bytes);
-  const i = known >= 0 ? known : own.push(bytes) - 1;
-  return [-1 - i, 0, bytes.length];
+  own.push(bytes);
+  return [-own.length, 0, bytes.length];
 }
 
 function openIfThere(path: string): number | null {
