@@ -23,6 +23,7 @@ import type {
 } from "./message.ts";
 import { costs } from "../../src/sockets/turn-costs.ts";
 import { budgetOfRead, smallBytesMax } from "./pacing.ts";
+import { percentEncoded } from "./request-head.ts";
 
 const streamsMax = 100;
 /** What a stream's caller may send ahead; as much again may wait here. */
@@ -145,7 +146,7 @@ class Exchange implements HttpRequest, HttpBody, Member {
     this.#stream = stream;
     this.#parts = parts;
     this.method = headers[":method"] ?? "";
-    this.target = headers[":path"] ?? "";
+    this.target = percentEncoded(headers[":path"] ?? "");
     this.headers = tableOf(headers);
     this.body = hasBody ? this : null;
     this.ip = connection.ip;

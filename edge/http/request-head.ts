@@ -111,7 +111,7 @@ function trimmed(line: string, from: number): string {
 }
 
 /** curl sends the UTF-8 of `?key=münchen` unencoded. */
-function percentEncoded(target: string): string {
+export function percentEncoded(target: string): string {
   return target.replaceAll(/[\x80-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16)}`);
 }
 

@@ -192,3 +192,29 @@ test.each(["caller", "node"])("a slow reader gets all though the %s says GOAWAY"
   await server.stop(0);
   expect(socket.bytesRead).toBeGreaterThan(body.length);
 });
+
+test("unencoded UTF-8 in a target means what it does over HTTP/1.1", async () => {
+  const target = Promise.withResolvers<string>();
+  const server = new HttpServer({
+    listen: await onNode({ hostname: "127.0.0.1", port: 0, allowHalfOpen: true }),
+    world: systemWorld,
+    connectionsMax: 10,
+    heldBytesMax: 1e9,
+    speakHttp2,
+    answer(request) {
+      target.resolve(request.target);
+      return { status: 204, headers: {}, body: null };
+    },
+  });
+  // As curl sends it. HPACK: GET, http, then literal values of :authority and :path.
+  const path = Buffer.from("/?prefix=mü");
+  const head = Buffer.of(0x82, 0x86, 0x01, 1, 0x61, 0x04, path.length, ...path);
+  const socket = connectTcp(server.port, "127.0.0.1").on("error", () => undefined);
+  socket.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
+  socket.write(Buffer.of(0, 0, 0, 4, 0, 0, 0, 0, 0));
+  socket.write(Buffer.of(0, 0, head.length, 1, 5, 0, 0, 0, 1, ...head));
+  const seen = await target.promise;
+  socket.destroy();
+  await server.stop(0);
+  expect(seen).toBe("/?prefix=m%c3%bc");
+});
