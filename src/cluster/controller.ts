@@ -575,17 +575,18 @@ export class Controller implements StateMachine {
     if (this.#cutting) return;
     this.#cutting = true;
     this.#appliedSinceSnapshot = 0;
-    try {
-      const state = this.#copy && this.alone && encodeState(this.#state, this.levels.program);
-      // apply() must return before the replica is asked for more.
-      await Promise.resolve();
-      if (this.#replica?.ready !== true) return;
-      if (state) this.#copy?.write({ start, state });
-      await this.#replica.advanceLogStart(start);
-    } catch {
-      // The journal's health and the next commands tell of the fault.
-    } finally {
-      this.#cutting = false;
-    }
+    // The journal's health and the next commands tell of a fault.
+    await this.cutAt(start).catch(() => undefined);
+    this.#cutting = false;
+  }
+
+  /** Every cut goes through here, for the only voter's copy. `start` follows the state as it is now. Rejects as the copy's write. */
+  async cutAt(start: LogStart): Promise<Done> {
+    const state = this.#copy && this.alone && encodeState(this.#state, this.levels.program);
+    // apply() must return before the replica is asked for more.
+    await Promise.resolve();
+    if (!this.leads) return refuse("not_leader_or_follower", "Cannot cut the metadata's log now");
+    if (state) this.#copy?.write({ start, state });
+    return await this.replica.advanceLogStart(start);
   }
 }

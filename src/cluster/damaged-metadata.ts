@@ -16,6 +16,12 @@ export interface MetadataCopy {
   read(): CopiedState | null;
 }
 
+interface LogOwner {
+  readonly alone: boolean;
+  readonly replica: Replica;
+  cutAt(start: LogStart): Promise<Done>;
+}
+
 const lastChangesLost =
   "The last changes of topics, configs, keys or ACLs are lost. Restore the folder from a copy, or go on without them: start once with --accept-loss";
 const stateLost =
@@ -23,12 +29,9 @@ const stateLost =
   "Keep this one: its records can be read with SQL (docs/storage.md)";
 
 /** Never rejects. Cost: reads the controller's log, about a thousand commands at most. */
-export async function cutDamagedMetadata(
-  { alone, replica }: { readonly alone: boolean; readonly replica: Replica },
-  journal: Journal,
-): Promise<Done> {
-  const start = behindCommit(replica);
-  const endIndex = start.index;
+export async function cutDamagedMetadata(controller: LogOwner, journal: Journal): Promise<Done> {
+  const { alone, replica } = controller;
+  const endIndex = behindCommit(replica).index;
   const bounds = { replica: replica.number, endIndex, maxBytes: Infinity, dataOnly: false };
   if (!alone) return { ok: true };
   try {
@@ -38,7 +41,8 @@ export async function cutDamagedMetadata(
       page.release();
     }
   } catch (thrown) {
-    if (refusalOf(thrown).code === "storage_damaged") return await replica.advanceLogStart(start);
+    if (refusalOf(thrown).code === "storage_damaged")
+      return await controller.cutAt(behindCommit(replica)).catch(refusalOf);
   }
   return { ok: true };
 }

@@ -4,8 +4,9 @@ import { describe, expect, spyOn, test } from "bun:test";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Controller } from "../../src/cluster/controller.ts";
+import { cutDamagedMetadata } from "../../src/cluster/damaged-metadata.ts";
 import { Fault, refuse } from "../../src/errors.ts";
-import { entryKinds } from "../../src/journal/journal.ts";
+import { entryKinds, type Journal } from "../../src/journal/journal.ts";
 import { Writer } from "../../src/journal/writer.ts";
 // A start would load these in real time.
 import "../../src/node/accept-loss.ts";
@@ -339,4 +340,22 @@ test("a node joins one that took its state from the copy", () => {
   const newcomer = site.add();
   site.waitFor(() => newcomer.broker !== null, 60_000);
   expect(newcomer.broker?.controller.state.names).toEqual(["t"]);
+});
+
+test("the copy follows the cut by which a join takes damage out of the log", () => {
+  using site = new Site(1);
+  const { node, start, append, cutLog, names } = singleNode(site, "with --peer");
+  cutLog();
+  retainFor(site, node, { topic: "t", ms: 86_400_000 });
+  const { controller } = node.broker!;
+  const before = controller.replica.logStart.index;
+  const flipped = new Fault("storage_damaged", "A bit has flipped");
+  const damaged = { read: () => Promise.reject(flipped) } as unknown as Journal;
+  expect(site.await(cutDamagedMetadata(controller, damaged))).toMatchObject({ ok: true });
+  for (const _ of [0, 1]) append("t");
+  expect(controller.replica.logStart.index).toBeGreaterThan(before);
+  node.kill();
+  node.store.flipStates();
+  expect(start()).toBeNull();
+  expect(names()).toEqual(["t"]);
 });
