@@ -123,7 +123,8 @@ const rows: readonly Command[] = [
     about:
       "Prints every option and broker setting with its value, and whether a flag, a variable, a line of the config file\n" +
       "or the default gives it. A flag wins over a variable, a variable over the file. What it prints is itself a config\n" +
-      "file (TOML). No file is read unless --config-file or RIVULET_CONFIG_FILE names it. Nothing is started.",
+      "file (TOML). No file is read unless --config-file or RIVULET_CONFIG_FILE names it. Nothing is started.\n" +
+      "Buckets, alerts and allowed hosts are checked only by start.",
     options: [...nodeOptionNames, "url", "json"],
     examples: [
       ["rivulet config > rivulet.toml", "a file to begin with"],
