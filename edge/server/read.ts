@@ -133,15 +133,23 @@ function handleRead(call: ReadCall): Answering {
 
 function readNearest(call: ReadCall): Answering {
   const { from = "earliest", offset, cursor, last, timestamp, before } = call.query;
-  const isFromStart =
-    from === "earliest" && (offset ?? cursor ?? last ?? timestamp ?? before) === undefined;
-  if (!isFromStart || !call.services.broker.cluster.spansRegions())
+  if (from === "latest" || (offset ?? cursor ?? before) !== undefined)
     return read(call, call.consistency);
   // Where the log starts is history too, unless it has just moved.
-  return Promise.resolve(read(call, "local")).then((answer) => {
+  const isHistory =
+    (last ?? timestamp) === undefined && call.services.broker.cluster.spansRegions();
+  return readAnew(call, read(call, isHistory ? "local" : call.consistency), startRetriesMax);
+}
+
+const startRetriesMax = 3;
+
+/** Records may be deleted between the search for the start and the fetch. The caller has named no offset that could be wrong. */
+function readAnew(call: ReadCall, answering: Answering, retries: number): Answering {
+  if (retries === 0 || !(answering instanceof Promise)) return answering;
+  return answering.then((answer) => {
     if (answer.status !== 416) return answer;
     delete call.context.ownHeaders["content-encoding"];
-    return read(call, call.consistency);
+    return readAnew(call, read(call, call.consistency), retries - 1);
   });
 }
 

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, test } from "bun:test";
+import { afterEach, beforeEach, describe, expect, spyOn, test } from "bun:test";
 import { openDoor, overriding, type Answered, type DoorUnderTest } from "./harness.ts";
 
 let node: DoorUnderTest;
@@ -307,3 +307,22 @@ test("a crowd that reads large records holds few of them while it waits", async 
 async function until(holds: () => boolean): Promise<void> {
   while (!holds()) await new Promise<void>((resolve) => setImmediate(resolve));
 }
+
+test.each([
+  ["from=earliest", ["c", "d"]],
+  ["timestamp=0", ["c", "d"]],
+  ["last=4", ["c", "d"]],
+  ["offset=0", "offset_out_of_range"],
+])("a read with %s whose start is deleted twice before the fetch gets %j", async (start, told) => {
+  await write(0, "a", "b", "c", "d");
+  const { records } = node.broker;
+  const fetch = records.fetch.bind(records);
+  const fetches = spyOn(records, "fetch");
+  for (const before of [1, 2])
+    fetches.mockImplementationOnce(async (request) => {
+      await node.ask(`DELETE /v1/topics/t/partitions/0/records?before=${before}`);
+      return await fetch(request);
+    });
+  const answer = await get(`/partitions/0/records?${start}`);
+  expect(answer.status === 200 ? valuesOf(answer) : answer.json.code).toEqual(told);
+});
