@@ -66,20 +66,25 @@ export async function mintToken(privateKey: string, options: TokenOptions): Prom
 export type TokenSource = (refused?: string) => string | Promise<string>;
 
 /** For connect()'s `token`: keeps what `obtain` gives until 30 s before it expires, or until a node refuses it. Requests at
- *  the same time share one call, so give it a timeout. An open consume() goes on with the next token where it was. */
+ *  the same time share one call, for 10 s at most: it may hang, or end with the Worker's request that began it. An open
+ *  consume() goes on with the next token where it was. */
 export function renewing(obtain: () => string | Promise<string>): TokenSource {
   let token = "";
   let renewAt = 0;
-  let pending: Promise<string> | null = null;
+  let call: Promise<string>;
+  let sharedUntil = 0;
   const renew = async (): Promise<string> => {
     token = await obtain();
     renewAt = expiryOf(token) - 30_000;
     return token;
   };
-  return (refused) =>
-    refused !== token && wallClock() < renewAt
-      ? token
-      : (pending ??= renew().finally(() => (pending = null)));
+  return (refused) => {
+    const now = wallClock();
+    if (refused !== token && now < renewAt) return token;
+    if (now < sharedUntil) return call;
+    sharedUntil = now + 10_000;
+    return (call = renew().finally(() => (sharedUntil = 0)));
+  };
 }
 
 /** ms since the epoch; Infinity for what is no JWT. */

@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { expect, setSystemTime, test } from "bun:test";
 import { generateKeyPairSync } from "node:crypto";
 import { jwtVerify, UnsecuredJWT } from "jose";
 import { mintToken, renewing, type Right } from "../../../edge/client/client.ts";
@@ -36,6 +36,18 @@ test.each([
   await Promise.all([1, 2].map(async () => await token()));
   await token();
   expect(calls).toBe(wanted);
+});
+
+test("renewing() asks again when a call has not answered for ten seconds", async () => {
+  const answers = [new Promise<string>(() => undefined), "second"];
+  const token = renewing(() => answers.shift()!);
+  const hung = token();
+  expect(token()).toBe(hung);
+  setSystemTime(Date.now() + 10_000);
+  const later = token();
+  setSystemTime();
+  expect(later).not.toBe(hung);
+  expect(await later).toBe("second");
 });
 
 test("a request whose token never comes ends with its signal", async () => {
