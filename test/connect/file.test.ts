@@ -5,7 +5,12 @@ import { fileSink, fileSource } from "../../src/connect/connectors/file.ts";
 import { contextOf, readSource, writeSink } from "../../src/connect/harness.ts";
 import { scratchFolder } from "./rest.ts";
 
-test("a file that is rotated is read to its end first", async () => {
+test.each([
+  ["b\n", ["b"]],
+  ["b\nc", ["b", "c"]],
+  ["b\0\0", ["b"]],
+  ["b\n\0\0", ["b"]],
+])("a file that is rotated behind %j is read to its end first", async (end, last) => {
   using folder = scratchFolder();
   const file = join(folder.path, "log");
   writeFileSync(file, "a\n");
@@ -15,11 +20,11 @@ test("a file that is rotated is read to its end first", async () => {
     lines.push(...batch.records.map(({ value }) => value));
     if (lines.includes("new")) break;
     if (lines.length > 1) continue;
-    appendFileSync(file, "b\n");
+    appendFileSync(file, end);
     renameSync(file, `${file}.1`);
     writeFileSync(file, "new\n");
   }
-  expect(lines).toEqual(["a", "b", "new"]);
+  expect(lines).toEqual(["a", ...last, "new"]);
 });
 
 test.each([

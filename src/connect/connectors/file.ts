@@ -44,11 +44,11 @@ export const fileSource = defineSource({
       await using handle = await open(context.file(filename));
       while (!context.signal.aborted) {
         const [named, own] = [await look(), await handle.stat()];
-        const found = await linesBehind(reached, { handle, own, linesMax });
-        const { position } = reached;
-        reached = found?.reached ?? unread;
         // While its successor is empty, the writer may not have moved yet.
         const isLeft = named === null ? own.nlink === 0 : named.ino !== own.ino && named.size > 0;
+        const found = await linesBehind(reached, { handle, own, linesMax, isLeft });
+        const { position } = reached;
+        reached = found?.reached ?? unread;
         if (found === null)
           context.log("info", `${filename} was cut or replaced: reading it from its start`);
         else if (found.lines.length > 0) {
@@ -73,8 +73,9 @@ type Reached = {
 /** null: it is no longer the file that was read. */
 async function linesBehind(
   { position, inode, mark }: Reached,
-  { handle, own, linesMax }: { handle: FileHandle; own: Stats; linesMax: number },
+  how: { handle: FileHandle; own: Stats; linesMax: number; isLeft: boolean },
 ): Promise<{ lines: string[]; reached: Reached } | null> {
+  const { handle, own, linesMax, isLeft } = how;
   if (own.size < position || (inode !== null && inode !== String(own.ino))) return null;
   const start = Math.max(0, position - markBytes);
   const buffer = Buffer.alloc(Math.min(own.size, position + lineBytesMax) - start);
@@ -85,7 +86,9 @@ async function linesBehind(
   const isHole = buffer.subarray(0, position - start).every((byte) => byte === 0);
   if (!isHole && mark?.startsWith(`${position}:`) && mark !== markAt(position)) return null;
   const read = buffer.subarray(position - start, bytesRead);
-  const { lines, bytes } = linesIn(read, { from: isHole ? holeBytes(read) : 0, linesMax });
+  const from = isHole ? holeBytes(read) : 0;
+  const isLast = isLeft && read.length < lineBytesMax && !read.includes(10);
+  const { lines, bytes } = isLast ? lastLineIn(read, from) : linesIn(read, { from, linesMax });
   if (bytes === 0 && read.length === lineBytesMax)
     throw new Error(`The line at byte ${position} is longer than ${lineBytesMax} bytes`);
   const end = position + bytes;
@@ -111,6 +114,12 @@ function linesIn(read: Buffer, { from, linesMax }: { from: number; linesMax: num
     bytes = end + 1;
   }
   return { lines, bytes };
+}
+
+/** Of a file that its writer has left: no newline will come. Zeros behind it are room that was never filled. */
+function lastLineIn(read: Buffer, from: number) {
+  const bytes = read.findLastIndex((byte) => byte !== 0) + 1;
+  return { lines: bytes === 0 ? [] : [read.toString("utf8", from, bytes)], bytes };
 }
 
 export const fileSink = defineSink({
