@@ -43,8 +43,9 @@ const periodMsMax = 24 * 3_600_000;
 const lifetimeMsMax = 7 * periodMsMax;
 /** Any user may ask, so one must not be able to fill the table. */
 const tokensPerRequesterMax = 200;
-/** Nor the thread pool of the process, in which the journal reads its files too. */
-const hashing = new FairQueue();
+/** Nor the thread pool of the process, in which the journal reads its files too. And one at a time, each counts those before it:
+ *  only other nodes can pass the limit meanwhile, by one token each. */
+const creations = new FairQueue();
 
 /** Why the caller may have nothing to do with tokens; null: it may. */
 export function refuseTokenRequest(security: Security, caller: Caller): Refusal | null {
@@ -52,11 +53,13 @@ export function refuseTokenRequest(security: Security, caller: Caller): Refusal 
 }
 
 /** `lifetimeMs` below 1: the longest. */
-export async function createToken(
-  security: Security,
-  caller: Caller,
-  wanted: Pick<DelegationToken, "owner" | "renewers"> & { readonly lifetimeMs: number },
-) {
+type Wanted = Pick<DelegationToken, "owner" | "renewers"> & { readonly lifetimeMs: number };
+
+export function createToken(security: Security, caller: Caller, wanted: Wanted) {
+  return creations.run(caller.principal, () => createInTurn(security, caller, wanted));
+}
+
+async function createInTurn(security: Security, caller: Caller, wanted: Wanted) {
   const { owner, renewers, lifetimeMs } = wanted;
   const origin = originOf(security, caller);
   if (origin === null) return notAllowed;
@@ -68,9 +71,7 @@ export async function createToken(
   const { world } = security;
   const hmac = Buffer.from(world.randomBytes(64));
   const { principal: requester } = caller;
-  const credentials = await hashing.run(requester, () =>
-    credentialsOfPassword(hmac.toString("base64"), world),
-  );
+  const credentials = await credentialsOfPassword(hmac.toString("base64"), world);
   // A token that is dead by old rows may have been renewed.
   const behind = await security.catchUp();
   if (behind !== null) return behind;

@@ -10,8 +10,10 @@ import { limits } from "../../src/limits.ts";
 import { AuditQueue } from "../../src/security/audit-queue.ts";
 import { createToken, liveTokens, setTokenExpiry } from "../../src/security/delegation-tokens.ts";
 import { Freshness } from "../../src/security/freshness.ts";
+import * as scramUsers from "../../src/security/scram-users.ts";
 import { alterUser, credentialsOfPassword, userAccount } from "../../src/security/scram-users.ts";
 import { Security } from "../../src/security/security.ts";
+import { nextTurn, systemWorld } from "../../src/world.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { bearerMessage } from "./sasl-client.ts";
 import { apiNamed } from "./wire-client.ts";
@@ -104,6 +106,17 @@ test("one user's many requests for delegation tokens neither fill the thread poo
   // Each PBKDF2 begins with a salt, and a token has two.
   expect(random.mock.calls.filter(([bytes]) => bytes === 17).length).toBeWithin(4, 7);
   for (const made of await Promise.all(flood)) expect(made.ok).toBe(true);
+});
+
+test("requests that come at once get no more delegation tokens than a user may have", async () => {
+  const { security } = open();
+  using _ = spyOn(scramUsers, "credentialsOfPassword").mockResolvedValue([]);
+  const change = security.change.bind(security);
+  security.change = (changes) => nextTurn(systemWorld).then(() => change(changes));
+  const caller = { ...anonymous, principal: "User:eve", mechanism: "certificate" };
+  const wanted = { owner: caller.principal, renewers: [], lifetimeMs: -1 };
+  await Promise.all(Array.from({ length: 210 }, () => createToken(security, caller, wanted)));
+  expect(liveTokens(security).length).toBe(200);
 });
 
 test("a stranger has a short time to log in", async () => {
