@@ -47,15 +47,15 @@ test("a stranger's health check does not hear why the node is not ready", async 
 });
 
 test.each([
-  ["DESCRIBE orders", "describe topic orders"],
-  ["SELECT nothing FROM orders EMIT CHANGES", "describe topic orders"],
-  ["EXPLAIN SELECT * FROM (SELECT * FROM orders) o EMIT CHANGES", "describe topic orders"],
-  ["SHOW FUNCTIONS; INSERT INTO orders VALUES ('a', 1)", "describe topic orders"],
-  ["DROP TABLE revenue", "describe topic REVENUE"],
+  ["DESCRIBE orders", "describe a topic of ORDERS"],
+  ["SELECT nothing FROM orders EMIT CHANGES", "describe a topic of ORDERS"],
+  ["EXPLAIN SELECT * FROM (SELECT * FROM orders) o EMIT CHANGES", "describe a topic of ORDERS"],
+  ["SHOW FUNCTIONS; INSERT INTO orders VALUES ('a', 1)", "describe a topic of ORDERS"],
+  ["DROP TABLE revenue", "describe a topic of REVENUE"],
   ["DROP TYPE secret", "alter topic sql.secret"],
   ["CREATE TYPE secret AS INT", "describe topic sql.secret"],
   ["EXPLAIN CREATE TYPE mine AS ARRAY<secret>", "describe topic sql.secret"],
-  ["EXPLAIN EXPLAIN DROP TABLE revenue", "describe topic REVENUE"],
+  ["EXPLAIN EXPLAIN DROP TABLE revenue", "describe a topic of REVENUE"],
   [
     "CREATE STREAM mine (a INT) WITH (KAFKA_TOPIC='eve-1', VALUE_FORMAT='JSON', PARTITIONS=1)",
     "alter topic sql.mine",
@@ -64,6 +64,25 @@ test.each([
   ["SHOW CONNECTORS", "describe_configs cluster"],
 ])("%s wants %s", async (sql, right) => {
   expect(await sqlAt(node.url, eve).refusal(sql)).toContain(`may not ${right}`);
+});
+
+test("a refusal does not tell the topic of what the caller may not see", async () => {
+  const admin = sqlAt(node.url, node.admin);
+  await admin.rows(
+    "CREATE STREAM pay (n INT) WITH (KAFKA_TOPIC='layoffs', VALUE_FORMAT='JSON', PARTITIONS=1)",
+  );
+  const [[query]] = await admin.rows("SHOW QUERIES");
+  const inserted = await node.send(eve, "POST /compat/ksql/inserts-stream", { target: "pay" });
+  const told = [
+    await sqlAt(node.url, eve).refusal("DESCRIBE pay"),
+    await sqlAt(node.url, eve).refusal(`EXPLAIN ${String(query)}`),
+    await inserted.text(),
+  ];
+  expect(told.map((words) => /may not ([^"]*)/.exec(words)?.[1])).toEqual([
+    "describe a topic of PAY",
+    `describe a topic of ${String(query)}`,
+    "write a topic of PAY",
+  ]);
 });
 
 test("lists and ALL leave out what the caller may not see", async () => {

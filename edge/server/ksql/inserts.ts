@@ -95,6 +95,7 @@ async function targetOf({ jobs, rights }: ScriptParts, line: string): Promise<So
   rights.demand(
     "write",
     source.topic?.name ?? fail("invalid_statement", "A view cannot be written to"),
+    name,
   );
   return source;
 }

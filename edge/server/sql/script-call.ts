@@ -48,7 +48,16 @@ export class ScriptCall {
       owner: { principal, narrowed, host, subject },
       rights: {
         may: (action, name) => call.may(action, { type: "topic", name }),
-        demand: (action, name) => void granted(call.forbidden(action, { type: "topic", name })),
+        demand(action, name, of) {
+          const refusal = call.forbidden(action, { type: "topic", name });
+          if (refusal === null) return;
+          const told = of === undefined || call.shows(name) ? `topic ${name}` : `a topic of ${of}`;
+          const detail = refusal.detail.replace(
+            `${action} topic ${name}`,
+            () => `${action} ${told}`,
+          );
+          granted({ ...refusal, detail });
+        },
       },
       confirmCaller: async () => void granted(await confirmCaller(call)),
       step: () => call.step(),

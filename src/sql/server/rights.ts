@@ -16,8 +16,8 @@ import { aclNameOf } from "./stored-catalogue.ts";
 export interface Rights {
   /** For lists: not audited. */
   may(action: Action, topic: string): boolean;
-  /** Throws the Fault that tells the caller what it lacks. */
-  demand(action: Action, topic: string): void;
+  /** Throws the Fault that tells the caller what it lacks. `of`: what the caller has named, told in place of a topic that it may not see. */
+  demand(action: Action, topic: string, of?: string): void;
 }
 
 const topicOf = ({ name, topic }: Source): string => topic?.name ?? topicOfView(name);
@@ -44,7 +44,7 @@ export function demandToName(
   const explained = statement.kind === "explainQuery" ? queries.get(statement.id) : undefined;
   const named = [...new Set(namesIn(statement))].flatMap((name) => sources.get(name) ?? []);
   for (const source of explained === undefined ? named : [explained.sink, ...explained.reads])
-    rights.demand("describe", topicOf(source));
+    rights.demand("describe", topicOf(source), explained?.id ?? (source.topic && source.name));
 }
 
 export function demandToChange(
