@@ -49,6 +49,7 @@ export const jobOptions = {
     flag: "allow-private",
     env: "RIVULET_ALLOW_PRIVATE",
     kind: "list",
+    form: "target",
     unit: "HOST",
     why: "A name, address or network that HTTP, S3 and search connectors may call though it is not public",
   },

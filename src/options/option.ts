@@ -16,7 +16,7 @@ export interface Option {
   /** Allowed values of a choice, and of a list's places. */
   readonly choices?: readonly string[];
   /** What a text, or each place of a list, must look like. */
-  readonly form?: "address" | "addressOrOff" | "url" | "nodeUrl";
+  readonly form?: "address" | "addressOrOff" | "url" | "nodeUrl" | "host" | "origin" | "target";
   /** Never shown, and refused as a flag, which others can see. Its name with "-file" is an option too. */
   readonly secret?: true;
   /** A list whose places hold names: a nearer layer adds to the ones below instead of taking their place. */

@@ -13,6 +13,7 @@ export const pushOptions = {
     flag: "push-allow",
     env: "RIVULET_PUSH_ALLOW",
     kind: "list",
+    form: "target",
     unit: "HOST",
     why: "A name, address or network that subscriptions may push to though it is not public, such as 127.0.0.1",
   },

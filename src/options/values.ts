@@ -3,6 +3,7 @@
 // Promise: a value is parsed once, strictly, wherever it came from, and the message of a bad one says where that was,
 // what was wanted and what was found. Pure. Left to others: which options there are (table.ts).
 
+import { isIP } from "node:net";
 import { parseAddress } from "../address.ts";
 import type { Option } from "./option.ts";
 import {
@@ -137,6 +138,25 @@ const forms = {
   url: {
     wanted: "a URL such as http://127.0.0.1:7480",
     holds: (text: string) => /^https?:\/\//i.test(text) && URL.canParse(text),
+  },
+  // These three refuse only what can match nothing, and take the empty place behind a variable's last comma.
+  host: {
+    wanted: "one name or address without a port, such as log.example.com",
+    holds: (text: string) => !/[/,]/.test(text) && parseAddress(text) === null,
+  },
+  origin: {
+    wanted: "one origin such as https://shop.example, or * alone",
+    // CloudEvents' senders name a bare host.
+    holds: (text: string) =>
+      /^(?:|\*|null|[\w-]+\.[\w.-]+|[\w+.-]+:\/\/[^*,/]*(?:\/.*)?)$/.test(text),
+  },
+  target: {
+    wanted: "one name, address or network without a port, such as db.internal, ::1 or 10.0.0.0/8",
+    holds(text: string) {
+      const [address, bits = ""] = text.split("/");
+      if (isIP(address) === 0) return !/[/:*,\s]/.test(text);
+      return /^\d*$/.test(bits.trim()) && Number(bits) <= (isIP(address) === 4 ? 32 : 128);
+    },
   },
 } as const;
 

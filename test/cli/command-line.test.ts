@@ -120,6 +120,32 @@ test("a start beyond loopback is refused without --insecure", async () => {
   expect(code).toBe(2);
 });
 
+test.each([
+  [
+    "push-allow",
+    "10.0.0.0/8 ::/0 ::1 fd00::/64 10.0.0.1/ My_Host a.example.",
+    "10.0.0.0/99 ::/129 10.0.0.0/x 10.0.0/8 [::1] a:80 http://a *.example a,b",
+  ],
+  ["allow-private", "127.0.0.1 localhost", "10.0.0.0/33"],
+  [
+    "cors-origin",
+    "* null http://[::1]:80 https://a.example/ tauri://localhost file:// a.example",
+    "x localhost:3000 https://*.example http://a,http://b",
+  ],
+  [
+    "host",
+    "a.example *.example ::1 [::1] bücher.example",
+    "a.example:7480 [::1]:7480 https://a.example a,b",
+  ],
+])("--%s refuses what can match nothing", async (flag, good, bad) => {
+  const codeOf = async (value: string) => [
+    value,
+    (await runLine(`config --${flag}=${value}`)).code,
+  ];
+  for (const value of ["", ...good.split(" ")]) expect(await codeOf(value)).toEqual([value, 0]);
+  for (const value of bad.split(" ")) expect(await codeOf(value)).toEqual([value, 2]);
+});
+
 for (const [line, words, secret = ""] of [
   ["--http nowhere", '--http must be HOST:PORT, such as 127.0.0.1:7480, got "nowhere"'],
   ["--peer 7490", "--peer must be HOST:PORT"],
