@@ -130,6 +130,7 @@ export class Writer {
   }
 
   push(write: QueuedWrite): void {
+    if (this.#closed) return rejectWrite(write, closedFault());
     this.queue.push(write);
     this.#schedule();
   }
@@ -172,7 +173,7 @@ export class Writer {
    *  entries must wait for the compactor, which relies on them. */
   note(rows: Note["rows"]): Promise<void> {
     if (this.#fault !== null && !this.stopped) return Promise.reject(this.#fault);
-    if (this.#closed) return Promise.reject(new Fault("shutting_down", "The journal is closed"));
+    if (this.#closed) return Promise.reject(closedFault());
     return new Promise((resolve, reject) => {
       this.#notes.push({ rows, resolve, reject });
       this.#onNote?.();
@@ -198,6 +199,8 @@ export class Writer {
       if (!(error instanceof Fault)) throw error;
     }
     this.#closed = true;
+    // What came during the last flush.
+    this.#rejectAll(closedFault());
     this.#onNote?.();
   }
 
@@ -396,6 +399,10 @@ export class Writer {
     // A shortage ends here only while the journal opens or closes. A close cuts off a roll that is under way.
     if (!this.#hasFailed && !this.#closed && !isShortage(fault)) this.#parts.onFailed?.(fault);
     this.#hasFailed = true;
+    this.#rejectAll(fault);
+  }
+
+  #rejectAll(fault: Fault): void {
     for (const log of this.queue.byLog.keys()) this.#rejectQueued(log, fault);
     for (const note of this.#notes.splice(0)) note.reject(fault);
   }
@@ -422,6 +429,8 @@ export function holdsData(entries: readonly LogEntry[]): boolean {
 }
 
 const liveOf = (logs: Set<ReplicaLog>): ReplicaLog[] => [...logs].filter((log) => !log.dropped);
+
+const closedFault = (): Fault => new Fault("shutting_down", "The journal is closed");
 
 function rejectWrite(write: QueuedWrite, fault: Fault): void {
   for (const entry of write.entries) entry.batch?.release();

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
+import type { Fault } from "../../src/errors.ts";
 import { openJournal } from "../../src/journal/open-journal.ts";
 import { createMemoryStore } from "../../src/journal/memory-store.ts";
 import type { Store } from "../../src/journal/store.ts";
@@ -211,3 +212,21 @@ test("a start writes the last flush again whole, though reads come back short", 
   expect(Buffer.compare(await bytesOf(journal, replica, 1), contentOf(plan))).toBe(0);
   await journal.close();
 });
+
+test.each(["drop", "sync"] as const)(
+  "%s() settles in the last flush of a close, and after it",
+  async (verb) => {
+    const { journal, store } = await open(createMemoryStore(), { durability: "os" });
+    const replicas = Array.from({ length: 3 }, (_, i) =>
+      journal.createReplica({ logId: `t/${i}`, incarnation: 1 }),
+    );
+    const calls: Promise<unknown>[] = [];
+    const call = () =>
+      calls.push(journal[verb](replicas.pop()!).catch((fault: Fault) => fault.code));
+    const write = store.disk.append.bind(store.disk);
+    store.disk.append = (flush) => (call(), write(flush));
+    await journal.close();
+    call();
+    expect(await Promise.all(calls)).toEqual([undefined, "shutting_down", "shutting_down"]);
+  },
+);
