@@ -33,6 +33,16 @@ export function withNewLocalKey<T extends Options & { readonly token?: string | 
   return { ...options, token: credentialOf(options, env) || options.token };
 }
 
+/** For a command that outlasts a restart of its node. A door opens before the folder names it: until then nothing is sent. */
+export function renewedCredential(options: Options, env: Terminal["env"]) {
+  if (!isLocalKey(options.token)) return options.token;
+  const isOfFolder = holdsFolder(options);
+  return (): string => {
+    if (isOfFolder && !holdsFolder(options)) throw new Error(`no node of ${options.data} is there`);
+    return withNewLocalKey(options, env).token!;
+  };
+}
+
 function localKeyOf(options: Options): string | undefined {
   return holdsFolder(options) ? readHint(localKeyFile(options.data))?.trim() : undefined;
 }
