@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
 import { FileDisk } from "../../src/journal/file-disk.ts";
 import { MemoryDisk } from "../../src/journal/memory-disk.ts";
@@ -63,6 +63,29 @@ describe("a disk of real files", () => {
       }
     },
   );
+
+  test("does not compare each piece of a flush with all before it", async () => {
+    const dir = mkdtempSync(join(tmpdir(), "rivulet-pieces-"));
+    const disk = new FileDisk({ dir, slabs: createSlabPool() });
+    try {
+      await disk.create("x");
+      const pieces = Array.from({ length: 1_000 }, (_, i) => Uint8Array.of(i));
+      pieces.push(pieces[7]);
+      const searches = (["indexOf", "lastIndexOf", "includes", "findIndex"] as const).map((verb) =>
+        spyOn(Array.prototype, verb),
+      );
+      // The message is made before this returns.
+      const appended = disk.append({ file: "x", position: 0, pieces, sync: false });
+      const searched = searches.map(({ mock }) => mock.calls.length);
+      for (const search of searches) search.mockRestore();
+      await appended;
+      expect(Math.max(...searched)).toBeLessThan(10);
+      expect([...(await disk.read("x", 0, 2_000))]).toEqual(pieces.map(([byte]) => byte));
+    } finally {
+      await disk.close();
+      rmSync(dir, { recursive: true });
+    }
+  });
 
   test.each([1_200, 1_201])("counts a flat file once beside %d copies of states", async (count) => {
     const dir = mkdtempSync(join(tmpdir(), "rivulet-space-"));
