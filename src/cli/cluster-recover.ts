@@ -23,7 +23,7 @@ const namesMax = 20;
 const afterwards =
   "Each partition named here, intact or not, goes on with one copy until the others are made anew, and its offsets jump by two billion.";
 const offsetsAgain =
-  "Where the best copy is NONE or empty, nothing may be left that tells how far the offsets had come. Those beyond the jump, as after an earlier recovery, are then given out a second time.";
+  "Where the best copy is NONE or empty, nothing may be left that tells how far the offsets had come. Those beyond the jump, as after an earlier recovery, are then given out a second time. Groups that had passed them skip records: reset those before you write again.";
 const mayBeLost =
   "These offsets are damaged in the best copy. They are lost unless it can take them from another one:";
 const stayLost =

@@ -33,6 +33,11 @@ export function doneCount({ stateBatches }: SavedProgress): number {
   return count;
 }
 
+/** The first offset of which it says nothing. */
+export function endOf({ startOffset, stateBatches }: SavedProgress): number {
+  return (stateBatches.at(-1)?.lastOffset ?? startOffset - 1) + 1;
+}
+
 /** Both together, in batches that are in order and apart. Cost: a sort, and the overlap at each offset. */
 export function merged(saved: SavedProgress, update: SavedProgress): SavedProgress {
   const startOffset = Math.max(saved.startOffset, update.startOffset);

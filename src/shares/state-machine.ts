@@ -20,7 +20,7 @@ import type {
 } from "../coordinator/machine.ts";
 import { nodeIsFull, NodeRoom, Usage } from "../coordinator/node-room.ts";
 import { refuse, type Refusal } from "../errors.ts";
-import { cutAt, doneCount, merged, type SavedProgress } from "./state-batches.ts";
+import { cutAt, doneCount, endOf, merged, type SavedProgress } from "./state-batches.ts";
 import {
   decodeRecord,
   encodeRecord,
@@ -54,7 +54,7 @@ interface Exchanges {
   open: {
     request: Place & {
       readonly leaderEpoch: number;
-      /** The high watermark. A state beyond it is of records that a recovery has lost: new ones will get their offsets. */
+      /** The high watermark, or less. A state beyond it is of records that a recovery has lost: new ones get their offsets. */
       readonly endOffset: number;
       /** A majority has just confirmed this leader: a later term or offset in the state is from before a recovery. */
       readonly isConfirmed: boolean;
@@ -244,8 +244,7 @@ function open(request: StateRequest<"open">, at: At): Outcome {
 function refuseSetback(request: StateRequest<"open">, state: Snapshot): Refusal | null {
   const refusedBy = eraOf(state);
   if (request.isConfirmed && (request.refusedBy ?? refusedBy) === refusedBy) return null;
-  const lastOffset = state.stateBatches.at(-1)?.lastOffset ?? state.startOffset - 1;
-  if (state.leaderEpoch <= request.leaderEpoch && lastOffset < request.endOffset) return null;
+  if (state.leaderEpoch <= request.leaderEpoch && endOf(state) <= request.endOffset) return null;
   const detail = "The share state is of a later leader, or lies beyond this end of the log";
   return refuse("fenced_leader_epoch", detail, { members: { refusedBy } });
 }

@@ -42,3 +42,37 @@ test("a state that truly lies beyond the log's end is cut back to it, and only o
   await queue.cluster.until(Promise.resolve(run(...confirmed)));
   expect(await queue.progress()).toEqual([{ startOffset: 1, lag: 0 }]);
 }, 60_000);
+
+test("an opening that is refused for a high watermark that was old delivers nothing again", async () => {
+  const queue = await Queue.of();
+  await queue.send(["a"]);
+  await queue.settle(await queue.lease(), { type: "ack" });
+  // The share partition is closed by then, and its term goes on.
+  await queue.pass(700_000);
+  await queue.send(["b"]);
+  const run = verbs.coordinate.run.bind(verbs.coordinate);
+  let isLate = true;
+  using _ = spyOn(verbs.coordinate, "run").mockImplementation((log, asked, ...rest) => {
+    if (!isLate || !("endOffset" in asked.request)) return run(log, asked, ...rest);
+    isLate = false;
+    return run(log, { ...asked, request: { ...asked.request, endOffset: 0 } }, ...rest);
+  });
+  expect([await queue.values(), isLate]).toEqual([["b"], false]);
+}, 60_000);
+
+test("a state beyond the log's end misses no record of the present term, and gets no older one again", async () => {
+  const queue = await Queue.of();
+  await queue.send(["a"]);
+  using run = spyOn(verbs.coordinate, "run");
+  await queue.settle(await queue.lease(), { type: "ack" });
+  const [log, asked, ...rest] = run.mock.calls.findLast(([, one]) => "endOffset" in one.request)!;
+  const request = {
+    ...asked.request,
+    kind: "set",
+    offsets: [{ ...asked.request, startOffset: 9 }],
+  };
+  await queue.cluster.until(Promise.resolve(run(log, { ...asked, request }, ...rest)));
+  await queue.restartAll();
+  await queue.send(["b"]);
+  expect(await queue.values({ waitMs: 10_000 })).toEqual(["b"]);
+}, 60_000);

@@ -5,7 +5,9 @@
 // Promise: an acknowledgement is answered when it is committed; a record is archived when its dead letter is; at rest there is
 // no timer. Left to others: which there are, and who waits where (led-shares.ts).
 
+import { offsetsPassedOver } from "../../cluster/sole-survivor.ts";
 import { refusalOf, refuse, type Refusal } from "../../errors.ts";
+import type { Journal } from "../../journal/journal.ts";
 import { readEnd } from "../../partition/append.ts";
 import type { Partition } from "../../partition/partition.ts";
 import {
@@ -13,12 +15,14 @@ import {
   type Acknowledgement,
   type DeadLetter,
 } from "../../shares/share-partition.ts";
-import type { Crowding, Place } from "../../shares/state-machine.ts";
+import { endOf } from "../../shares/state-batches.ts";
+import type { Crowding, Place, StateAnswer, StateRequest } from "../../shares/state-machine.ts";
 import { eraOf, type Snapshot } from "../../shares/state-records.ts";
 import { sleep, type Timer } from "../../world.ts";
 import type { CoordinatorsParts } from "../coordinators.ts";
 import type { PartitionLog } from "../partition-log.ts";
 import { writeDeadLetters, type LetterParts } from "./dead-letters.ts";
+import { endAtFirstLease } from "./known-groups.ts";
 import { LeaseLine } from "./lease-line.ts";
 import type { RecordRoom } from "./record-room.ts";
 import { askState, StateWriter } from "./saved-state.ts";
@@ -35,7 +39,11 @@ export type ShareCounters = Record<
 >;
 
 export type LedParts = CoordinatorsParts &
-  LetterParts & { readonly counters: ShareCounters; readonly recordRoom: RecordRoom };
+  LetterParts & {
+    readonly journal: Journal;
+    readonly counters: ShareCounters;
+    readonly recordRoom: RecordRoom;
+  };
 
 export interface Whose extends Place {
   readonly groupId: string;
@@ -73,23 +81,42 @@ export async function openShare(parts: LedParts, whose: Whose): Promise<LedShare
   if (here === null || !warm.ok) return warm.ok ? notLed : warm;
   const leaderEpoch = here.replica.role.term;
   const isLed = (): boolean => leadsIn(log, here, leaderEpoch);
-  const open = (how: { readonly isConfirmed: boolean; readonly refusedBy?: unknown }) => {
-    const of = { groupId, topicId, partition, leaderEpoch, ...how };
-    return askState(parts, { kind: "open", ...of, endOffset: here.bounds().highWatermark });
-  };
-  let opened = isLed() ? await open({ isConfirmed: false }) : notLed;
-  if (!opened.ok && opened.code === "fenced_leader_epoch") {
-    const isConfirmed = (await here.replica.readBarrier(barrierMs)).ok && isLed();
-    opened = isConfirmed
-      ? await open({ isConfirmed, refusedBy: opened.members?.refusedBy })
-      : notLed;
-  }
+  const of = { groupId, topicId, partition, leaderEpoch, isConfirmed: false };
+  const request = { kind: "open", ...of, endOffset: here.bounds().highWatermark } as const;
+  let opened = isLed() ? await askState(parts, request) : notLed;
+  if (!opened.ok && opened.code === "fenced_leader_epoch")
+    opened = await openSetBack(parts, request, { here, isLed });
   if (!opened.ok) return opened;
   if (opened.state === null)
     return refuse("fenced_state_epoch", `The offsets of group ${groupId} were deleted`);
   return isLed()
     ? new LedShare(parts, { ...whose, isLed }, { ...opened, ...opened.state })
     : notLed;
+}
+
+/** The state is of a later term, or lies beyond the high watermark: this leader is deposed, or late, or its log has lost what the
+ *  state tells of. Then the group has had none of the records that were written in their place. */
+async function openSetBack(
+  parts: LedParts,
+  request: StateRequest<"open">,
+  { here, isLed }: { readonly here: Partition; readonly isLed: () => boolean },
+): Promise<StateAnswer<"open">> {
+  // Cuts nothing, and shows the state unless it is of a later term.
+  const uncut = await askState(parts, { ...request, endOffset: endAtFirstLease });
+  if (uncut.ok ? uncut.state === null : uncut.code !== "fenced_leader_epoch") return uncut;
+  const state = uncut.ok ? uncut.state : null;
+  const isLost =
+    state === null ||
+    (state.startOffset !== endAtFirstLease && endOf(state) > here.bounds().logEndOffset);
+  if (!(await here.replica.readBarrier(barrierMs)).ok || !isLed()) return notLed;
+  // New are the records of this term, and all of a log that a recovery has begun empty.
+  const { epochs } = parts.journal.state(here.number);
+  const firstNew = epochs.find(
+    ({ term, offset }) => term === request.leaderEpoch || offset === offsetsPassedOver,
+  );
+  const endOffset = isLost && firstNew ? firstNew.offset : here.bounds().highWatermark;
+  const refusedBy = uncut.ok ? eraOf(uncut.state!) : uncut.members?.refusedBy;
+  return await askState(parts, { ...request, isConfirmed: true, refusedBy, endOffset });
 }
 
 function leadsIn(log: PartitionLog, here: Partition, term: number): boolean {
