@@ -209,8 +209,12 @@ export class TierRounds {
   /** This node's metadata may be from before tiering was turned off, which deletes what only the tier has. */
   async #evict(topic: Topic, tiering: PartitionTiering): Promise<void> {
     const evictionPoint = () => {
-      const { localMs, localBytes } = topic.settings.tier;
-      const local = { deletes: true, retentionMs: localMs, retentionBytes: localBytes };
+      const { deletes, retentionMs, tier } = topic.settings;
+      // Retention by age stands at damage, as uploads do: only an eviction passes it.
+      const standsIn =
+        deletes && tiering.hasLastingDamage && this.#parts.defaults.allows("retention", topic);
+      const localMs = tier.localMs ?? (standsIn ? retentionMs : null);
+      const local = { deletes: true, retentionMs: localMs, retentionBytes: tier.localBytes };
       const keep = keepOf(local, this.#parts.host.clock);
       return keep && tiering.evictionPoint(keep);
     };

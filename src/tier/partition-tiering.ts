@@ -82,6 +82,13 @@ export class PartitionTiering {
     return ready && role.term === this.#term;
   }
 
+  /** No other replica can mend the disk's damage, and an eviction would leave a placeholder for it. */
+  get hasLastingDamage(): boolean {
+    const { replica } = this.#partition;
+    const { damage } = this.#parts.journal.state(replica.number);
+    return damage.length > 0 && isAlone(replica) && this.#marks;
+  }
+
   /** The offset behind the oldest objects that may go, by age and size; null: none may. What is not uploaded yet does not count. */
   expiredEnd({ timestampMin, bytesMax }: Keep): number | null {
     let bytes = this.#objects.reduce((sum, object) => sum + object.bytes, 0);
@@ -143,7 +150,7 @@ export class PartitionTiering {
   async evictionPoint(keep: Keep): Promise<LogStart | null> {
     const { replica } = this.#partition;
     const end = this.#nextOffset;
-    const behind = this.#hasLastingDamage ? await this.#behindDamage(end, keep) : null;
+    const behind = this.hasLastingDamage ? await this.#behindDamage(end, keep) : null;
     if (behind === null && end <= replica.logStart.offset) return null;
     const start = await this.#localStart(keep, behind?.offset ?? end);
     if (behind !== null && (behind.isOld || (start?.offset ?? 0) > end))
@@ -269,13 +276,6 @@ export class PartitionTiering {
   /** Evictions, and objects that follow others, say so. */
   get #marks(): boolean {
     return this.#parts.host.levels.writes("marked evictions", 4);
-  }
-
-  /** No other replica can mend it, and an eviction would leave a placeholder for it. */
-  get #hasLastingDamage(): boolean {
-    const { replica } = this.#partition;
-    const { damage } = this.#parts.journal.state(replica.number);
-    return damage.length > 0 && isAlone(replica) && this.#marks;
   }
 
   get #objects(): readonly TierObject[] {

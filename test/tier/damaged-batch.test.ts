@@ -77,3 +77,16 @@ test("damage stays on the disk for local.retention.ms, and then hinders no searc
     { offset: 8 },
   ]);
 });
+
+test("without a local retention it stays for retention.ms, and then uploads and retention go on", () => {
+  using site = damaged([2], { "local.retention.bytes": "-2", "retention.ms": "20000" });
+  site.run(15_000);
+  expect(site.offset("earliestLocal")).toBe(0);
+  const now = Math.floor(site.broker.internals.host.clock.now());
+  for (let i = 0; i < 12; i++) site.await(site.write(site.broker, now + 2 * i));
+  site.run(10_000);
+  expect(site.offset("latestTiered")).toBeGreaterThan(16);
+  expect(site.offset("earliest")).toBeGreaterThan(5);
+  site.deleted.asked = 16;
+  site.readAll();
+});
