@@ -146,11 +146,9 @@ const startRetriesMax = 3;
 /** Records may be deleted between the search for the start and the fetch. The caller has named no offset that could be wrong. */
 function readAnew(call: ReadCall, answering: Answering, retries: number): Answering {
   if (retries === 0 || !(answering instanceof Promise)) return answering;
-  return answering.then((answer) => {
-    if (answer.status !== 416) return answer;
-    delete call.context.ownHeaders["content-encoding"];
-    return readAnew(call, read(call, call.consistency), retries - 1);
-  });
+  return answering.then((answer) =>
+    answer.status === 416 ? readAnew(call, read(call, call.consistency), retries - 1) : answer,
+  );
 }
 
 /** `consistency`: of the start alone. */

@@ -88,12 +88,12 @@ export function respond(
   if (isEncodable && context.request.method !== "HEAD") {
     const encoding = encodingOf(body, context.headers["accept-encoding"]);
     if (encoding !== null) {
-      context.ownHeaders["content-encoding"] = encoding;
+      // Not among the context's own: another answer may take this one's place.
+      const headers = { ...context.heads.of(context, type), "content-encoding": encoding };
       // The text of a large answer is counted nowhere while it waits for a thread, so the turn lasts until then.
       const { turn } = context;
       context.turn = null;
-      const encoded = encodeText(body, encoding, () => turn?.end());
-      return { status, headers: context.heads.of(context, type), body: encoded };
+      return { status, headers, body: encodeText(body, encoding, () => turn?.end()) };
     }
   }
   return { status, headers: context.heads.of(context, type), body };

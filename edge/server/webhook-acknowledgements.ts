@@ -45,8 +45,6 @@ export function acknowledge(
 ): HttpAnswer {
   const wanted = acknowledgements.find((one) => one.isFor(context.headers));
   if (wanted === undefined || written.status !== 200) return written;
-  // It was that of the receipts.
-  delete context.ownHeaders["content-encoding"];
   const text = wanted.textOf(context.headers, services.world.now());
   return respond(context, { status: 200, type: wanted.type }, text);
 }
