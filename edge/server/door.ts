@@ -6,7 +6,6 @@
 // Promise: every answer is one of the declared shapes or a problem; a thrown fault never leaves it as anything else.
 // Left to others: sockets (serve.ts), what a request does (the route files), storage (the broker).
 
-import { Buffer } from "node:buffer";
 import { RegExpRouter } from "hono/router/reg-exp-router";
 import { SmartRouter } from "hono/router/smart-router";
 import { TrieRouter } from "hono/router/trie-router";
@@ -579,7 +578,7 @@ function roundRobin(world: World): Services["nextKeylessPartition"] {
 }
 
 function requestIds(world: World): () => string {
-  const prefix = Buffer.from(world.randomBytes(6)).toString("hex");
+  const prefix = world.randomBytes(6).toHex();
   let next = 0;
   return () => `${prefix}-${(next++).toString(36)}`;
 }

@@ -88,7 +88,7 @@ export class GroupMember {
     const { services, group, caller } = call;
     if (typeof wants.token !== "string") {
       const fault = subscriptionFault(call, wants);
-      const id = Buffer.from(services.world.randomBytes(16)).toString("hex");
+      const id = services.world.randomBytes(16).toHex();
       const memberId = `fetch-${id}${idEndings[wants.from ?? "earliest"]}`;
       return fault ?? new GroupMember(call, wants, { memberId, epoch: 0, held: [] });
     }

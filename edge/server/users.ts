@@ -1,6 +1,5 @@
 // /v1/users: those who log in at the Kafka port with a password.
 
-import { Buffer } from "node:buffer";
 import { refuse } from "../../src/errors.ts";
 import {
   alterUser,
@@ -45,7 +44,7 @@ export const userRoutes: readonly Route[] = [
     },
     async handle(call, body) {
       const { security, world } = call.services;
-      const made = Buffer.from(world.randomBytes(24)).toString("hex");
+      const made = world.randomBytes(24).toHex();
       const { name, password = made } = body;
       if (typeof password !== "string" || password.length < 8 || password.length > 1_024)
         return call.refuse(

@@ -64,7 +64,7 @@ export class Services {
     this.returned = new ReturnedPartitions(given.broker, world, given.addresses);
     this.fetchSessions = given.addresses.isGateway ? null : new FetchSessions(world);
     this.shareSessions = new ShareSessions({
-      newHolder: () => Buffer.from(world.randomBytes(12)).toString("hex"),
+      newHolder: () => world.randomBytes(12).toHex(),
       release: async ({ groupId, holder, leased, handedBack }) => {
         await handedBack;
         const request = { groupId, holder, where: this.where, places: [...leased.values()] };

@@ -65,7 +65,7 @@ export class LedShares {
   constructor(parts: LedParts & { readonly nodeId: number }, tellHere: (key: string) => void) {
     this.#parts = parts;
     this.#tellHere = tellHere;
-    this.#process = Buffer.from(parts.world.randomBytes(8)).toString("hex");
+    this.#process = parts.world.randomBytes(8).toHex();
   }
 
   /** A slow disk or a store that hangs must not use up the leases of other partitions, nor the asker's time: each lease that

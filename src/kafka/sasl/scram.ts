@@ -2,7 +2,6 @@
 //
 // Promise: a user who does not exist is answered like one who does, and fails where a wrong password fails.
 
-import { Buffer } from "node:buffer";
 import { decodeUtf8, encodeUtf8 } from "../../bytes/unicode.ts";
 import { tokenAccount } from "../../security/delegation-tokens.ts";
 import {
@@ -24,7 +23,7 @@ export function scram(mechanism: ScramMechanism, security: Security): SaslMechan
     // Made in any case, so that both take the same time. A name's decoy as a token must differ from that as a user.
     const decoy = decoyCredential(`${isToken} ${user}`, mechanism, security.secret);
     const account = (isToken ? tokenAccount : userAccount)(security, user, mechanism);
-    const serverNonce = Buffer.from(security.world.randomBytes(18)).toString("hex");
+    const serverNonce = security.world.randomBytes(18).toHex();
     const exchange = { first, credential: account?.stored ?? decoy, serverNonce };
     const next = (final: Uint8Array): SaslStep => {
       const attempt = { user };

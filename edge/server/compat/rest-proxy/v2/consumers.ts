@@ -1,6 +1,5 @@
 // v2's consumer instances: made, subscribed or assigned, moved, read, committed and deleted.
 
-import { Buffer } from "node:buffer";
 import { Fault, granted } from "../../../../../src/errors.ts";
 import { compilePattern } from "../../../../../src/name-pattern.ts";
 import { RegistryError } from "../../../../../src/registry/errors.ts";
@@ -88,7 +87,7 @@ async function createInstance({ http }: RestCall) {
       return fail("invalid_consumer_config", `Invalid consumer configuration: ${thrown.message}`);
     }
   });
-  const random = Buffer.from(http.services.world.randomBytes(12)).toString("hex");
+  const random = http.services.world.randomBytes(12).toHex();
   const name = config.id ?? config.name ?? `rest-consumer-${random}`;
   if (name === "." || name === ".." || !name.isWellFormed())
     fail("invalid_consumer_config", "Invalid consumer configuration: no URL could say that name");
