@@ -10,7 +10,7 @@ import type { Controller } from "../cluster/controller.ts";
 import type { ReassignedPartition } from "../cluster/commands.ts";
 import { idsOf, Layout } from "../cluster/layout.ts";
 import { allows, rulesOf } from "../cluster/placement-rules.ts";
-import { includes } from "../cluster/topic-state.ts";
+import { includes, type TopicState } from "../cluster/topic-state.ts";
 import { refuse, type Done, type Refusal } from "../errors.ts";
 import type { PartitionReport } from "../partition/report.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
@@ -127,7 +127,11 @@ export class Reassignments {
       const detail = `Cannot cancel the move of ${topic.name}-${partition}: no leader tells where its replicas were. Try again, or name the nodes`;
       return refuse("not_leader_or_follower", detail);
     }
-    const before = move === undefined ? [] : formerNodes(move);
+    const before = move === undefined ? [] : formerNodes(move, topic.state);
+    if (before === null) {
+      const detail = `Cannot cancel the move of ${topic.name}-${partition}: it is in its last step, and all wanted replicas vote. Let it end, or name the nodes`;
+      return refuse("no_reassignment_in_progress", detail);
+    }
     const { state } = this.#parts.controller;
     const rules = rulesOf(state, topic.state.configs);
     const outside = before.find((id) => !allows(rules, state.nodes.get(id)?.region ?? null));
@@ -177,8 +181,16 @@ function moving({ topic, partition }: Place, report: PartitionReport | undefined
   };
 }
 
-/** The leader first, so that it stays. */
-function formerNodes({ wanted, voters, removing, leader }: MovingPartition): readonly number[] {
+/** The leader first, so that it stays. null: nobody knows any more. A move of all replicas ends with the new ones voting beside
+ *  the former leader (cluster/reconfiguration-step.ts), which looks just like a partition that had them all and shrinks by one. */
+function formerNodes(move: MovingPartition, topic: TopicState): readonly number[] | null {
+  const { partition, wanted, voters, adding, removing, leader } = move;
+  // It has ended, and the metadata is yet to hear so.
+  if (adding.length === 0 && voters.length === wanted.length) return [];
+  const { initial, revision } = topic.moves.get(partition)!;
+  const mayAllBeNew = !topic.assignments[partition].some((one) => includes(initial, one));
+  if (mayAllBeNew && adding.length === 0 && voters.length === wanted.length + 1)
+    return revision === 1 && initial.length === 1 ? idsOf(initial) : null;
   const nodes = [...removing, ...wanted].filter((nodeId) => voters.includes(nodeId));
   return nodes.sort((a, b) => Number(b === leader) - Number(a === leader));
 }
