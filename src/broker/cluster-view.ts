@@ -11,6 +11,7 @@ import { preferLeader } from "../cluster/leaderships.ts";
 import { upgradeHere } from "../cluster/level-rise.ts";
 import { metadataBarrier } from "../cluster/refresh-metadata.ts";
 import type { NodeState } from "../cluster/cluster-state.ts";
+import { hangingMs } from "../consensus/liveness/node-health.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import { doubted, refuse, type Done, type Refusal } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
@@ -47,9 +48,6 @@ const targetPauseMs = 200;
 
 /** Readers are sent to a replica that is no further behind, ms. */
 const freshMs = 1_000;
-
-/** A disk that takes so long for one flush counts as hanging, ms. */
-const hangingMs = 15_000;
 
 /** What of the cluster is asked for. */
 export interface ClusterQuery {
@@ -232,6 +230,19 @@ export class ClusterView {
     const { role, members, lastIndex } = controller.replica;
     const told = membersOf(controller.replica, lagMsMax);
     return { leader: nodeId, term: role.term, joint: members.joint, members: told, lastIndex };
+  }
+
+  /** Why the controller commits nothing though it has a leader, whom the heartbeats of stuck nodes keep in office; null: it can. */
+  noMajorityReason(): string | null {
+    const { host, reachable } = this.#parts;
+    const voters = this.#controllerVoters;
+    const stuck = idsOf(host.peers().filter((one) => one.isStuck && voters.includes(one.nodeId)));
+    const able = voters.filter((nodeId) => reachable(nodeId) && !stuck.includes(nodeId));
+    const majority = majorityOf(voters.length);
+    if (stuck.length === 0 || able.length >= majority) return null;
+    const away = voters.filter((nodeId) => !reachable(nodeId));
+    const missing = away.length === 0 ? "" : `; no connection to node ${away.join(" and ")}`;
+    return `${able.length} of the controller's ${voters.length} voters can write, ${majority} are needed (the disk or the line of node ${stuck.join(" and ")} has failed or hangs${missing})`;
   }
 
   /** Why the controller has no leader, as far as this node can tell: whom it reaches of those who vote. `full`: nodes without

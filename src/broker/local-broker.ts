@@ -328,7 +328,8 @@ export class LocalBroker implements Broker {
       logs.regions.cutOff.of(controller.replica)?.detail ??
       host.unfit;
     if (reason !== null) return reason;
-    if (controller.ready && !this.cluster.isRemoved()) return null;
+    if (controller.ready && !this.cluster.isRemoved())
+      return this.#parts.cluster.noMajorityReason();
     // Nobody else would: the next command may be far away.
     controller.recover();
     return this.#parts.disconnectReason() ?? this.#parts.cluster.noLeaderReason(fullPeers(host));

@@ -57,3 +57,40 @@ test("a coordinator does not hold every retry, and goes on afterwards", async ()
   await cluster.world.run(31_000);
   must(await cluster.until(commit(4)));
 }, 60_000);
+
+/** Node 1 leads; node 2's disk has met this fate, and node 3 still runs. */
+async function besideBadDisk(fate: string) {
+  const cluster = await BrokerCluster.of(3);
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas: [[1, 2, 3]] })));
+  if (fate === "has failed") cluster.node(2).store.disk.failNext("append", "storage_failed");
+  else cluster.node(2).diskMs.append = fate === "hangs" ? 600_000 : 6_000;
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  return { cluster, status: () => cluster.broker(1).status() };
+}
+
+test.each(["has failed", "hangs"])(
+  "a node is not ready for writes beside a dead one and one whose disk %s",
+  async (fate) => {
+    const { cluster, status } = await besideBadDisk(fate);
+    await cluster.world.run(25_000);
+    expect(status().ready).toBe(true);
+    cluster.node(3).crash();
+    await cluster.world.run(3_000);
+    expect(status()).toMatchObject({
+      ready: false,
+      readyForReads: true,
+      reason: expect.stringMatching(/1 of .* 3 voters can write.* node 2 has failed.* to node 3/),
+    });
+    await cluster.until(cluster.node(3).start());
+    await cluster.eventually("it is ready", () => status().ready);
+  },
+);
+
+test("it stays ready while that disk is only slow, and writes succeed", async () => {
+  const { cluster, status } = await besideBadDisk("is slow");
+  cluster.node(3).crash();
+  for (let n = 0; n < 6; n += 1) {
+    must(await cluster.until(cluster.append(1, "t", ["b"])));
+    expect([cluster.node(1).host.isUnfit(2), status().ready]).toEqual([true, true]);
+  }
+});

@@ -13,6 +13,7 @@
 
 import { WakingTime } from "../../waking-time.ts";
 import type { Heartbeat, LedSum } from "./heartbeat.ts";
+import { flushMsMax, isSlowFlush } from "./node-health.ts";
 import { RoundTrips, timeoutMs } from "./round-trips.ts";
 
 /** Between two heartbeats, ms. */
@@ -47,6 +48,8 @@ export interface PeerView {
   readonly hearsUs: boolean;
   /** It says of itself that it can lead. */
   readonly healthy: boolean;
+  /** It has said otherwise for seconds, and not for a disk that is merely slow: nothing is committed with its help. */
+  readonly isStuck: boolean;
   /** It says that its disk takes no records. */
   readonly isFull: boolean;
   /** How many peers it reaches, as it said last; undefined: it does not tell. */
@@ -67,6 +70,8 @@ interface Peer {
   heardAt: number;
   /** The same moment, monotonic. */
   heardAtMs: number;
+  /** When it was last heard to be healthy or merely slow, or anew; in waking time. */
+  workedAt: number;
   /** When the newest of our heartbeats that it echoed was sent, in waking time. */
   hearsUsSince: number;
   /** The same moment, monotonic. */
@@ -203,6 +208,8 @@ export class FailureDetector {
     peer.heartbeat = heartbeat;
     peer.heardAt = awake;
     peer.heardAtMs = nowMs;
+    if (restored || heartbeat.healthy || isSlowFlush(heartbeat.oldestFlushMs))
+      peer.workedAt = awake;
     this.#hearEcho(from, peer, heartbeat);
     if (heartbeat.trips?.[0] !== undefined) this.trips.told(from, heartbeat.trips);
     const ask = this.#differs(peer, { theirs: heartbeat.led, ours: believed, atOnce: restored });
@@ -256,11 +263,12 @@ export class FailureDetector {
   peers(nowMs: number): PeerView[] {
     const awake = this.#awake.at(nowMs);
     return [...this.#peers].map(
-      ([nodeId, { live, heartbeat, heardAt, hearsUsSinceMs, resumedAtMs }]) => ({
+      ([nodeId, { live, heartbeat, heardAt, workedAt, hearsUsSinceMs, resumedAtMs }]) => ({
         nodeId,
         live,
         hearsUs: this.active(nodeId, nowMs),
         healthy: live && heartbeat!.healthy,
+        isStuck: live && heardAt - workedAt > flushMsMax,
         isFull: live && heartbeat!.isFull === true,
         reachedCount: heartbeat?.reachedCount,
         silentMs: awake - heardAt,
@@ -336,6 +344,7 @@ function newPeer(): Peer {
     heartbeat: null,
     heardAt: -Infinity,
     heardAtMs: 0,
+    workedAt: 0,
     hearsUsSince: -Infinity,
     hearsUsSinceMs: -Infinity,
     resumedAtMs: Infinity,

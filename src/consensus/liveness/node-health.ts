@@ -14,6 +14,8 @@ import { majorityOf } from "../../majority.ts";
 
 export const flushMsMax = 5_000;
 const flushMsFit = 1_000;
+/** A disk that takes so long for one flush counts as hanging, ms. */
+export const hangingMs = 15_000;
 export const stalledMsMax = 5_000;
 /** Fit again only after this long without a reason, so that leaderships do not swing, ms. */
 const fitAfterMs = 2_000;
@@ -62,6 +64,9 @@ export class NodeHealth {
     }
   }
 }
+
+/** A flush of this age keeps a node unfit that still stores what it is sent. */
+export const isSlowFlush = (ms: number): boolean => ms >= flushMsFit && ms < hangingMs;
 
 function reasonOf(vitals: Vitals, former: UnfitReason | null): UnfitReason | null {
   const { storageFailed, oldestFlushMs, stalledMs, isBlocked } = vitals;
