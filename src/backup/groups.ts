@@ -50,31 +50,28 @@ export async function withConfigs(
 }
 
 /** Configs that the group has here stay. Throws non_empty_group while it has members. */
-export async function restoreGroup(asked: Asked, group: SavedGroup): Promise<{ notes: string[] }> {
+export async function restoreGroup(asked: Asked, group: SavedGroup): Promise<object> {
   const { broker } = asked;
   const { groupId } = group;
-  const notes = group.configs.length > 0 ? await restoreConfigs(asked, group) : [];
+  if (group.configs.length > 0) await restoreConfigs(asked, group);
   granted(await broker.cluster.catchUp());
   const topicIdOf = (name: string) => restoringIdOf(asked, name);
   if (group.offsets.length > 0 && !(await commit(asked, topicIdOf, group)))
     throw hasMembers(groupId);
   if (group.startOffsets.length > 0) await setStartOffsets(asked, group);
-  return { notes };
+  return {};
 }
 
 /** An earlier version, or a node with other settings, took timeouts that are refused here. They must not end a restore. */
-async function restoreConfigs(asked: Asked, { groupId, configs }: SavedGroup): Promise<string[]> {
+async function restoreConfigs(asked: Asked, { groupId, configs }: SavedGroup): Promise<void> {
   try {
     await addConfigs(asked, groupId, configs);
-    return [];
   } catch (thrown) {
     if (!(thrown instanceof Fault) || thrown.code !== "invalid_config") throw thrown;
     const others = configs.filter(
       ([name]) => !/\.(heartbeat\.interval|session\.timeout)\.ms$/.test(name),
     );
     await addConfigs(asked, groupId, others);
-    const left = configs.filter((one) => !others.includes(one)).map((one) => one.join("="));
-    return [`The group ${groupId} comes without ${left.join(", ")}: ${thrown.message}`];
   }
 }
 

@@ -104,8 +104,8 @@ export const exchanges = {
     question: shape({ ...target, from: count, end: count }),
     answer: shape({ sum: count }),
   },
-  /** Sets its offsets, which must be in topics that are being restored. Earlier versions have no `notes`. */
-  group: { route: "changes", question: savedGroup, answer: shape({ notes: nullable(list(text)) }) },
+  /** Sets its offsets, which must be in topics that are being restored. */
+  group: { route: "changes", question: savedGroup, answer: nothing },
   /** Gives the topic its configs and lets clients write. `oldest` null: retention.ms is taken as it was. */
   open: {
     route: "changes",

@@ -157,7 +157,7 @@ export async function restore(parts: RestoreParts, plan: Plan): Promise<string[]
   if (!wish.jumps) refuseJumped(begun);
   const places = begun.flatMap((topic) => topic.ends.map((_, partition) => ({ topic, partition })));
   await inLanes(places, ({ topic, partition }) => fill(parts, topic, partition));
-  const ofGroups = await inLanes(plan.groups, (group) => addGroup(cluster, group));
+  await inLanes(plan.groups, (group) => addGroup(cluster, group));
   const opened = await inLanes(begun, ({ topic, saved }) => {
     const objects = wish.keepsRetention ? [] : objectsOf(saved);
     const oldest =
@@ -175,7 +175,7 @@ export async function restore(parts: RestoreParts, plan: Plan): Promise<string[]
   if (wish.keepsIds && cluster.auth !== "off")
     await cluster.ask("audience", { audience: manifest.audience });
   await addRows(cluster, plan.rows, { isDryRun: false });
-  return [...ofGroups, ...opened].flatMap(({ notes }) => notes ?? []);
+  return opened.flatMap(({ notes }) => notes);
 }
 
 /** A group that had read everything goes on behind the jump, which would count as its lag. */
@@ -251,12 +251,11 @@ function groupsIn(
     .filter((group, at) => hasOffsets(group) || (isWhole && !hasOffsets(groups[at])));
 }
 
-async function addGroup(cluster: Cluster, group: SavedGroup): Promise<Answer<"group">> {
+async function addGroup(cluster: Cluster, group: SavedGroup): Promise<void> {
   const [first = [], ...others] = portions(group.offsets, rowsMax);
-  const answer = await cluster.ask("group", { ...group, offsets: first });
+  await cluster.ask("group", { ...group, offsets: first });
   for (const offsets of others)
     await cluster.ask("group", { groupId: group.groupId, configs: [], offsets, startOffsets: [] });
-  return answer;
 }
 
 async function addRows(

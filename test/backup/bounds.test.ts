@@ -73,7 +73,6 @@ test("a group comes back without timeouts that this cluster refuses", async () =
   await folder.archive.addManifest({ ...(await a.backUp(folder)), number: 2, groups });
   const { code, err } = await b.run(`restore ${folder.path}`);
   expect(code, err).toBe(0);
-  expect(err).toMatch(/group g comes without share.heartbeat.interval.ms=50000: .*must be below/);
   const told = granted(
     await b.broker.groups.ask({ kind: "describeConfigs", groupId: "g" }, anywhere),
   );
