@@ -53,26 +53,13 @@ export async function withConfigs(
 export async function restoreGroup(asked: Asked, group: SavedGroup): Promise<object> {
   const { broker } = asked;
   const { groupId } = group;
-  if (group.configs.length > 0) await restoreConfigs(asked, group);
+  if (group.configs.length > 0) await addConfigs(asked, groupId, group.configs);
   granted(await broker.cluster.catchUp());
   const topicIdOf = (name: string) => restoringIdOf(asked, name);
   if (group.offsets.length > 0 && !(await commit(asked, topicIdOf, group)))
     throw hasMembers(groupId);
   if (group.startOffsets.length > 0) await setStartOffsets(asked, group);
   return {};
-}
-
-/** An earlier version, or a node with other settings, took timeouts that are refused here. They must not end a restore. */
-async function restoreConfigs(asked: Asked, { groupId, configs }: SavedGroup): Promise<void> {
-  try {
-    await addConfigs(asked, groupId, configs);
-  } catch (thrown) {
-    if (!(thrown instanceof Fault) || thrown.code !== "invalid_config") throw thrown;
-    const others = configs.filter(
-      ([name]) => !/\.(heartbeat\.interval|session\.timeout)\.ms$/.test(name),
-    );
-    await addConfigs(asked, groupId, others);
-  }
 }
 
 async function setStartOffsets(asked: Asked, { groupId, startOffsets }: SavedGroup): Promise<void> {

@@ -89,7 +89,7 @@ export const brokerSettings: readonly BrokerSetting[] = [
     default: "5000",
     min: 500,
     max: 60_000,
-    why: "How often members of consumer groups are heard",
+    why: "How often members of consumer groups are heard; at least three times a session",
   },
   {
     name: "group.consumer.session.timeout.ms",
@@ -311,7 +311,10 @@ export function parseBrokerSettings(
     values[name] = parsed.value;
   }
   const settings = typed(values);
-  return contradictionIn(settings.groups) ?? { ok: true, settings };
+  const { sessionTimeoutMsMin: min, sessionTimeoutMsMax: max } = settings.groups;
+  if (min <= max) return { ok: true, settings };
+  const detail = `group.min.session.timeout.ms (${min}) must not be above group.max.session.timeout.ms (${max})`;
+  return refuse("invalid_config", detail);
 }
 
 /** One of them, whatever the others are. */
@@ -321,19 +324,6 @@ export function parseBrokerSetting(
 ): { readonly ok: true; readonly value: string } | Refusal {
   const parsed = parseSetting(name, text);
   return parsed.ok ? parsed : refuse("invalid_config", `Cannot set ${name}: it ${parsed.fault}`);
-}
-
-/** With either, no member could stay in a group. */
-function contradictionIn(groups: GroupNumbers): Refusal | null {
-  const { sessionTimeoutMsMin: min, sessionTimeoutMsMax: max } = groups;
-  if (min > max) {
-    const detail = `group.min.session.timeout.ms (${min}) must not be above group.max.session.timeout.ms (${max})`;
-    return refuse("invalid_config", detail);
-  }
-  const { consumerHeartbeatIntervalMs: interval, consumerSessionTimeoutMs: session } = groups;
-  if (interval < session) return null;
-  const detail = `group.consumer.heartbeat.interval.ms (${interval}) must be below group.consumer.session.timeout.ms (${session})`;
-  return refuse("invalid_config", detail);
 }
 
 /** parseBrokerSettings(), which throws its refusal. */

@@ -5,12 +5,7 @@ import { noRoomFor } from "./bounds.ts";
 import { configsState } from "./group-state.ts";
 import type { AnswerOf, RequestOf } from "./requests.ts";
 import type { GroupSettings } from "./settings.ts";
-import {
-  refuseShareConfig,
-  shareConfigRows,
-  shareConfigsOf,
-  type ShareConfigs,
-} from "./share/share-configs.ts";
+import { refuseShareConfig, shareConfigRows } from "./share/share-configs.ts";
 import { configsBytes } from "./sizes.ts";
 import type { Turn } from "./turn.ts";
 
@@ -45,15 +40,9 @@ const rows: readonly ConfigRow[] = [
 /** The numbers by which this group lives. */
 export function settingsOf({ settings, states }: Turn, groupId: string): GroupSettings {
   const own = configsState(states, groupId);
-  return own === undefined ? settings : withOwn(settings, own.configs);
-}
-
-function withOwn(
-  settings: GroupSettings,
-  own: readonly { readonly name: string; readonly value: string }[],
-): GroupSettings {
+  if (own === undefined) return settings;
   const changed = rows.flatMap(({ name, setting }) => {
-    const value = own.find((one) => one.name === name)?.value;
+    const value = own.configs.find((one) => one.name === name)?.value;
     return value === undefined ? [] : [[setting, Number(value)] as const];
   });
   return { ...settings, ...Object.fromEntries(changed) };
@@ -83,6 +72,7 @@ export function alterConfigs(
     const refusal = refusalOf(name, value);
     if (refusal !== null) return refusal;
   }
+  if (validateOnly) return { ok: true };
   const kept = configsState(turn.states, groupId)?.configs ?? [];
   const changed = new Map(changes.map(({ name, value }) => [name, value]));
   const configs = [
@@ -91,36 +81,11 @@ export function alterConfigs(
       value === null ? [] : [{ name, value: shareRow(name) ? value : String(Number(value)) }],
     ),
   ];
-  const contradiction = contradictionIn(
-    withOwn(turn.settings, configs),
-    shareConfigsOf(configs),
-    changed,
-  );
-  if (contradiction !== null) return contradiction;
-  if (validateOnly) return { ok: true };
   const refusal = noRoomFor(turn, configsBytes(configs) - configsBytes(kept), "offsets");
   if (refusal !== null) return refusal;
   const value = configs.length === 0 ? null : { configs };
   turn.write([{ type: "groupConfigs", key: { groupId }, value }]);
   return { ok: true };
-}
-
-/** Members that are heard less often than their session lasts are dropped again and again. One that was there before stops no other change. */
-function contradictionIn(
-  consumer: GroupSettings,
-  share: ShareConfigs,
-  changed: ReadonlyMap<string, unknown>,
-): Refusal | null {
-  for (const [type, interval, session] of [
-    ["consumer", consumer.consumerHeartbeatIntervalMs, consumer.consumerSessionTimeoutMs],
-    ["share", share.heartbeatIntervalMs, share.sessionTimeoutMs],
-  ] as const) {
-    const names = [`${type}.heartbeat.interval.ms`, `${type}.session.timeout.ms`];
-    if (interval < session || !names.some((name) => changed.has(name))) continue;
-    const detail = `${names[0]} (${interval}) must be below ${names[1]} (${session})`;
-    return refuse("invalid_config", detail);
-  }
-  return null;
 }
 
 const shareRow = (name: string) => shareConfigRows.find((one) => one.name === name);

@@ -62,13 +62,15 @@ test("the configs of a group without offsets come back, but not with a single to
   expect(await b.broker.groups.configured(anywhere)).toEqual(["late"]);
 });
 
-test("a group comes back without timeouts that this cluster refuses", async () => {
+test("a group comes back with a heartbeat interval above its session timeout", async () => {
   using folder = newFolder();
   await using a = await startSite();
   await using b = await startSite();
   await a.create("work");
-  const start = ["share.auto.offset.reset", "earliest"] as const;
-  const configs = [["share.heartbeat.interval.ms", "50000"] as const, start];
+  const configs = [
+    ["share.session.timeout.ms", "20000"],
+    ["share.heartbeat.interval.ms", "50000"],
+  ] as const;
   const groups = [{ groupId: "g", configs, offsets: [], startOffsets: [] }];
   await folder.archive.addManifest({ ...(await a.backUp(folder)), number: 2, groups });
   const { code, err } = await b.run(`restore ${folder.path}`);
@@ -76,5 +78,6 @@ test("a group comes back without timeouts that this cluster refuses", async () =
   const told = granted(
     await b.broker.groups.ask({ kind: "describeConfigs", groupId: "g" }, anywhere),
   );
-  expect(told.configs.filter(({ isOwn }) => isOwn)).toMatchObject([{ name: start[0] }]);
+  const own = told.configs.filter(({ isOwn }) => isOwn);
+  expect(own).toMatchObject(configs.map(([name, value]) => ({ name, value })));
 });

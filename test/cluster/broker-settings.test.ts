@@ -60,7 +60,6 @@ test.each<[Record<string, string>, string]>([
   [{ "log.retention.hours": "1.5" }, "integer"],
   [{ "retention.ms": "1" }, "log.retention.ms"],
   [{ "group.max.session.timeout.ms": "5999" }, "group.min.session.timeout.ms (6000)"],
-  [{ "group.consumer.heartbeat.interval.ms": "45000" }, "session.timeout.ms (45000)"],
 ])("refuses %p", (given, part) => {
   const parsed = parseBrokerSettings(given);
   expect(parsed).toMatchObject({ ok: false, code: "invalid_config" });

@@ -330,21 +330,19 @@ describe("configs of a group", () => {
     expect(club.refused("alterConfigs", change(session, "x"))).toBe("invalid_config");
   });
 
-  test.each(["consumer", "share"])("must let a %s member be heard within its session", (type) => {
+  test.each([
+    ["consumer", "consumerHeartbeat", { rebalanceTimeoutMs: 60_000, owned: [] }],
+    ["share", "shareHeartbeat", {}],
+  ] as const)("keep a %s member whose interval is longer than its session", (type, kind, first) => {
     const club = new Club();
-    const rarely = change(`${type}.heartbeat.interval.ms`, "45000");
-    expect(club.refused("alterConfigs", rarely)).toBe("invalid_config");
-    expect(club.refused("alterConfigs", { ...rarely, validateOnly: true })).toBe("invalid_config");
-    club.now("alterConfigs", change(`${type}.session.timeout.ms`, "45001"));
-    club.now("alterConfigs", rarely);
-    const back = change(`${type}.session.timeout.ms`, null);
-    expect(club.refused("alterConfigs", back)).toBe("invalid_config");
-  });
-
-  test("may be changed beside timeouts that the node's settings have come to contradict", () => {
-    const club = new Club(undefined, { consumerHeartbeatIntervalMs: 45_000 });
-    const start = change("share.auto.offset.reset", "earliest");
-    expect(club.now("alterConfigs", start)).toEqual({ ok: true });
+    club.now("alterConfigs", change(`${type}.heartbeat.interval.ms`, "60000"));
+    club.now("alterConfigs", change(`${type}.session.timeout.ms`, "6000"));
+    let told = club.now(kind, { memberId: "a", memberEpoch: 0, topics: ["orders"], ...first });
+    while (club.trial.now < 300_000) {
+      club.trial.pass(told.heartbeatIntervalMs);
+      told = club.now(kind, { memberId: "a", memberEpoch: told.memberEpoch });
+    }
+    expect(told.heartbeatIntervalMs).toBeLessThanOrEqual(3_000);
   });
 });
 
