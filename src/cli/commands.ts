@@ -41,7 +41,7 @@ export interface Command {
   readonly options: readonly OptionName[];
   /** Command lines that work, and what each does. */
   readonly examples: readonly (readonly [line: string, does: string])[];
-  /** It may run for ever, and so ends when nobody reads what it prints. */
+  /** It may run for ever, and so is told when nobody reads what it prints. */
   readonly isEndless?: true;
   readonly load: () => Promise<Run>;
 }

@@ -90,7 +90,10 @@ async function runOnce(
     log.write("info", "Stopped before it was ready", { why: node.why });
     return node;
   }
-  await tellReady(call, node, peer);
+  // Output that is full, closed or stalled must not stop a node, nor keep one from coming back after a recovery.
+  call.terminal
+    .out(await readyText(call, node, peer))
+    .catch((cause: unknown) => log.write("warn", "Cannot print that the node is ready", { cause }));
   const { url, startMs } = node;
   const readyMs = Math.round(startMs);
   log.write("info", "Ready", { url, data: resolve(options.data), readyMs, pid: process.pid });
@@ -284,12 +287,12 @@ async function portTaken(address: Address, fault: unknown): Promise<Failure | nu
 }
 
 /** What a person needs next, or one JSON object for a program that waits for it. */
-async function tellReady(
+async function readyText(
   call: Invocation,
   node: RunningNode,
   peer: PeerOptions | null,
-): Promise<void> {
-  const { options, terminal } = call;
+): Promise<string> {
+  const { options } = call;
   const { mode } = node.security;
   const data = resolve(options.data);
   const { durability } = options;
@@ -311,33 +314,31 @@ async function tellReady(
       nodeId,
       clusterId,
     };
-    return terminal.out(`${JSON.stringify(told)}\n`);
+    return `${JSON.stringify(told)}\n`;
   }
   const meaning =
     durability === "full"
       ? "an answer means: on the disk"
       : "an answer means: in the system's hands";
-  await terminal.out(
-    [
-      `Rivulet ${version} is ready in ${readyMs} ms`,
-      `  URL         ${url}`,
-      `  Console     ${url}/console/`,
-      ...(kafka === null ? [] : [`  Kafka       ${kafka}`]),
-      `  Registry    ${registry}`,
-      ...[...node.ownUrls].map(([api, at]) => `  ${apiNames[api].padEnd(12)}${at}`),
-      `  Data        ${data}`,
-      ...(configFile === null ? [] : [`  Config      ${configFile}`]),
-      `  Durability  ${durability} (${meaning})`,
-      `  Access      ${accessWords[mode]}`,
-      ...(peer === null ? [] : clusterLines(node, peer)),
-      "",
-      ...(mode === "off"
-        ? openSteps(url)
-        : await (await import("./first-steps.ts")).firstSteps(call, node)),
-      "",
-      "",
-    ].join("\n"),
-  );
+  return [
+    `Rivulet ${version} is ready in ${readyMs} ms`,
+    `  URL         ${url}`,
+    `  Console     ${url}/console/`,
+    ...(kafka === null ? [] : [`  Kafka       ${kafka}`]),
+    `  Registry    ${registry}`,
+    ...[...node.ownUrls].map(([api, at]) => `  ${apiNames[api].padEnd(12)}${at}`),
+    `  Data        ${data}`,
+    ...(configFile === null ? [] : [`  Config      ${configFile}`]),
+    `  Durability  ${durability} (${meaning})`,
+    `  Access      ${accessWords[mode]}`,
+    ...(peer === null ? [] : clusterLines(node, peer)),
+    "",
+    ...(mode === "off"
+      ? openSteps(url)
+      : await (await import("./first-steps.ts")).firstSteps(call, node)),
+    "",
+    "",
+  ].join("\n");
 }
 
 const apiNames = { connect: "Connect", ksql: "ksqlDB", s2: "S2" } as const;

@@ -1,10 +1,12 @@
 // What a shell may put in the place of standard input and output, and what a person reads then.
 
 import { expect, test } from "bun:test";
-import { spawnSync } from "node:child_process";
-import { closeSync, existsSync, openSync } from "node:fs";
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { closeSync, existsSync, mkdtempSync, openSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 
 const main = join(import.meta.dirname, "../../src/main.ts");
 
@@ -36,3 +38,34 @@ test.skipIf(!existsSync("/dev/full"))("a full disk behind standard output too", 
     "rivulet: Cannot write to standard output: no space left on device\n",
   ]);
 });
+
+test.skipIf(!existsSync("/dev/full")).each(["a full disk", "a closed pipe"])(
+  "a node serves although its output is %s",
+  async (output) => {
+    const data = mkdtempSync(join(tmpdir(), "rivulet-"));
+    const full = openSync("/dev/full", "w");
+    const ports = ["--http", "127.0.0.1:0", "--kafka", "off", "--registry", "127.0.0.1:0"];
+    const node = spawn(process.execPath, [main, "start", "--data", data, ...ports], {
+      stdio: ["ignore", output === "a full disk" ? full : "pipe", "pipe"],
+    });
+    node.stdout?.destroy();
+    const exit = once(node, "exit");
+    const said: string[] = [];
+    let status = 0;
+    try {
+      for await (const line of createInterface(node.stderr!)) {
+        said.push(line);
+        if (!line.includes('"Ready"')) continue;
+        status = (await fetch(`${JSON.parse(line).url}/readyz`)).status;
+        node.kill();
+      }
+      expect([status, (await exit)[0]]).toEqual([200, 0]);
+      expect(said.join()).toContain("Cannot print that the node is ready");
+    } finally {
+      node.kill("SIGKILL");
+      closeSync(full);
+      rmSync(data, { recursive: true });
+    }
+  },
+  30_000,
+);
