@@ -56,6 +56,8 @@ export const extractNewRecordState = define(table, (settings) => {
   const fields = additionsOf(settings["add.fields"], settings["add.fields.prefix"]);
   const headers = additionsOf(settings["add.headers"], settings["add.headers.prefix"]);
   const schemaOf = oncePerSchema((envelope) => widened(envelope, { fields, deletes }));
+  // Debezium's puts defaults in only by the InsertField with which it adds __deleted.
+  const defaults = deletes === "rewrite" ? settings : { "replace.null.with.default": false };
   return (record: ConnectRecord) => {
     if (record.value === null) return tombstones === "keep" ? withHeaders(record, headers) : null;
     const event = changeEventOf(record);
@@ -64,7 +66,7 @@ export const extractNewRecordState = define(table, (settings) => {
     if (event.op === "t" || event.op === "m" || (isDelete && deletes === "drop")) return null;
     const given = isDelete ? event.before : event.after;
     const schema = rowSchemaOf(record.valueSchema);
-    const row = given ? { ...membersOf({ schema, value: given }, settings) } : {};
+    const row = given ? { ...membersOf({ schema, value: given }, defaults) } : {};
     const route = settings["route.by.field"];
     const topic = route === null ? null : (memberOf(row, route) as string | number | null);
     const routed = { ...withHeaders(record, headers), topic: String(topic ?? record.topic) };

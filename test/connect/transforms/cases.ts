@@ -102,6 +102,7 @@ export const configurations: readonly string[] = [
   ),
   "ExtractNewRecordState delete.tombstone.handling.mode=rewrite add.fields=op,table,source.ts_ms,lsn:at",
   "ExtractNewRecordState delete.tombstone.handling.mode=rewrite-with-tombstone add.headers=op add.headers.prefix=x",
+  "ExtractNewRecordState delete.tombstone.handling.mode=rewrite replace.null.with.default=false",
   "ExtractNewRecordState add.fields=ts_ms add.fields.prefix= add.headers=table route.by.field=name",
 ];
 
@@ -120,7 +121,12 @@ export function caseOf(configuration: string, record: string): Case {
   const config: Record<string, string> = { "key.converter": "json", "value.converter": "json" };
   const home = name.startsWith("ExtractNew") ? "io.debezium" : "org.apache.kafka.connect";
   if (!isBare)
-    Object.assign(config, { transforms: "t", "transforms.t.type": `${home}.transforms.${name}` });
+    Object.assign(config, {
+      transforms: "t",
+      "transforms.t.type": `${home}.transforms.${name}`,
+      // Else the converter puts defaults in, and hides whether the transform does.
+      "value.converter.replace.null.with.default": "false",
+    });
   for (const [key, value] of pairs.map((pair) => pair.split("=")))
     config[(isBare ? "value.converter." : "transforms.t.") + key] = value;
   const id = '{"type":"struct","fields":[{"type":"int32","field":"id"}]}';

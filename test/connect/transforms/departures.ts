@@ -12,7 +12,9 @@ export interface Difference {
 export const departures: Readonly<Record<string, (difference: Difference) => boolean>> = {
   "null passes where Kafka fails on it": ({ theirs, record }) =>
     theirs === "refused" &&
-    ["tombstone", "optional null", "null struct", "plain null"].includes(record),
+    ["tombstone", "optional null", "null with a default", "null struct", "plain null"].includes(
+      record,
+    ),
   "a decimal or a time can be cast as a whole": ({ theirs, configuration, record }) =>
     theirs === "refused" &&
     /^Cast\$Value spec=\w+$/.test(configuration) &&
