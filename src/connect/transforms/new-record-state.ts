@@ -123,7 +123,7 @@ function withHeaders(record: ConnectRecord, additions: readonly Addition[]): Con
 }
 
 const schemaAt = (envelope: Schema, path: readonly string[]): Schema =>
-  optional(path.reduce(fieldOf, envelope));
+  optional({ ...path.reduce(fieldOf, envelope), default: undefined });
 
 const valueAt = (event: ChangeEvent, path: readonly string[]): unknown =>
   path.reduce<unknown>((parent, name) => (isStruct(parent) ? memberOf(parent, name) : null), event);

@@ -103,6 +103,7 @@ export const configurations: readonly string[] = [
   "ExtractNewRecordState delete.tombstone.handling.mode=rewrite add.fields=op,table,source.ts_ms,lsn:at",
   "ExtractNewRecordState delete.tombstone.handling.mode=rewrite-with-tombstone add.headers=op add.headers.prefix=x",
   "ExtractNewRecordState delete.tombstone.handling.mode=rewrite replace.null.with.default=false",
+  "ExtractNewRecordState add.fields=before.name",
   "ExtractNewRecordState add.fields=ts_ms add.fields.prefix= add.headers=table route.by.field=name",
 ];
 
