@@ -85,7 +85,7 @@ export interface Context {
   onWallClock(call: (now: number) => void): void;
   /** A record, a time or the end of an epoch is being dealt with. */
   isInStep(): boolean;
-  /** Counts a record that was left out because its windows had closed. */
+  /** Counts a record whose windows had closed: an aggregate leaves it out, a join may have forgotten its partners. */
   late(): void;
   read(topic: string, receive: (record: InputRecord) => void): void;
   write(record: OutputRecord): void;

@@ -67,6 +67,7 @@ interface Lone {
 
 class RunningJoin<V> {
   readonly #spec: StreamJoin<unknown, unknown, V>;
+  readonly #context: Context;
   readonly #send: Receiver<V>;
   readonly #sides: Readonly<Record<SideName, Side>>;
   readonly #lone: Deadlines<Lone>;
@@ -85,6 +86,7 @@ class RunningJoin<V> {
       return { records, clock, backMs, aheadMs };
     };
     this.#spec = spec;
+    this.#context = context;
     this.#send = send;
     this.#sides = {
       left: side("left", beforeMs, afterMs),
@@ -103,6 +105,7 @@ class RunningJoin<V> {
     const isWanted = standsAlone(this.#spec.type, side);
     if (!hasKey(change)) return isWanted ? this.#sendPair(record, undefined, time) : undefined;
 
+    if (this.#lastChance(side, time) <= now) this.#context.late();
     const mine = this.#sides[side];
     const id = mine.records.add(rowBytes(change), time, value);
     mine.records.expire(mine.clock.observe(time));

@@ -35,7 +35,7 @@ export interface Epoch {
   readonly state: readonly StateRow[];
   /** Each changed row once. */
   readonly views: readonly ViewChange[];
-  /** How many records were left out because their windows had closed. */
+  /** How many records came after their windows had closed. */
   readonly late: number;
 }
 

@@ -76,7 +76,7 @@ export class Driver {
     return this.#now;
   }
 
-  /** How many records were left out because their windows had closed. */
+  /** How many records came after their windows had closed. */
   get late(): number {
     return this.#late;
   }

@@ -67,6 +67,17 @@ describe("streams", () => {
     ]);
   });
 
+  test("a record that comes to a join of streams behind its window and the grace is counted as late", () => {
+    const { built, orders } = shop();
+    orders.join(built.stream("payments"), () => "paid", { within: 10, grace: 5 }).to("out");
+    const driver = drive(built);
+    driver.pipe("orders", order(1), { key: "a", time: 1 });
+    driver.pipe("orders", order(1), { key: "b", time: 100 });
+    expect(driver.pipe("payments", 1, { key: "c", time: 85 }).late).toBe(0);
+    expect(driver.pipe("payments", 1, { key: "a", time: 2 }).late).toBe(1);
+    expect(driver.read("out")).toEqual([]);
+  });
+
   test("a record that is late for its window is left out and counted; a view forgets old windows", () => {
     const { built, orders } = shop();
     orders

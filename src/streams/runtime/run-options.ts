@@ -43,7 +43,7 @@ export interface TaskReport {
   readonly restored: number;
   readonly epochs: number;
   readonly records: number;
-  /** Left out because their windows had closed. */
+  /** Came after their windows had closed. */
   readonly late: number;
   /** Skipped, or written as dead letters. */
   readonly failed: number;
