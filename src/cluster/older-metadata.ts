@@ -15,8 +15,8 @@
 import { decodeConfiguration } from "../consensus/configuration.ts";
 import { nodeOf, replicaOf } from "../consensus/identity.ts";
 import { Fault } from "../errors.ts";
+import { entryAt } from "../journal/entry-at.ts";
 import type { Journal } from "../journal/journal.ts";
-import { logIndex } from "../quantities.ts";
 import type { CallRequest, Calls } from "../transport/calls.ts";
 import { sleep, type World } from "../world.ts";
 import { controllerLogId } from "./controller.ts";
@@ -137,16 +137,8 @@ const adviceToOlder = (to: number): string =>
 async function stampAt(journal: Journal, index: number): Promise<string | null> {
   const log = metadataIn(journal);
   if (log === undefined || index < log.logStart.index || index > log.lastIndex) return null;
-  const range = { from: { index: logIndex(index) }, endIndex: logIndex(index + 1) };
   try {
-    const page = await journal.read({
-      replica: log.replica,
-      ...range,
-      maxBytes: 1,
-      dataOnly: false,
-    });
-    const entry = page.entries.at(0);
-    page.release();
+    const entry = await entryAt(journal, log.replica, index);
     return entry === undefined ? null : `${entry.term} ${entry.time}`;
   } catch (fault) {
     if (fault instanceof Fault && fault.code !== "storage_failed") return null;

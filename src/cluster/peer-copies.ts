@@ -9,9 +9,9 @@ import { decodeChange } from "../consensus/membership-change.ts";
 import { hasLostVote } from "../consensus/recollection.ts";
 import type { Replica, ReplicaHost } from "../consensus/replica.ts";
 import { Fault } from "../errors.ts";
+import { entryAt } from "../journal/entry-at.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
 import { portions } from "../portions.ts";
-import { logIndex } from "../quantities.ts";
 import type { Controller } from "./controller.ts";
 import { askAtStart, type StartingNode } from "./older-metadata.ts";
 import type { LogCopy, Reach, Removal } from "./replica-verdict.ts";
@@ -68,17 +68,12 @@ async function removalsAt(
   { replica }: ReplicaState,
   at: number,
 ): Promise<Removal[]> {
-  const range = { from: { index: logIndex(at) }, endIndex: logIndex(at + 1) };
-  let page;
   try {
-    page = await journal.read({ replica, ...range, maxBytes: 1, dataOnly: false });
-    const { steps } = decodeChange(page.entries.at(0)?.meta ?? null);
+    const { steps } = decodeChange((await entryAt(journal, replica, at))?.meta ?? null);
     return steps.length === 1 && steps[0].type !== "addVoter" ? [{ at, raftId: steps[0].id }] : [];
   } catch (error) {
     if (!(error instanceof Fault)) throw error;
     return [{ at, raftId: null }];
-  } finally {
-    page?.release();
   }
 }
 

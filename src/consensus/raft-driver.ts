@@ -20,10 +20,11 @@ import type {
   Snapshot,
 } from "../../raft/types.ts";
 import { Fault, faultOf, refusalOf } from "../errors.ts";
+import { entryAt } from "../journal/entry-at.ts";
 import { entryKinds, type Journal, type ReplicaWrite } from "../journal/journal.ts";
 import { batchBytesOf } from "../journal/own-batches.ts";
 import { limits } from "../limits.ts";
-import { logIndex, termsToSkipMax } from "../quantities.ts";
+import { termsToSkipMax } from "../quantities.ts";
 import type { LocalReplicaId, LogIndex } from "../quantities.ts";
 import { Acknowledgements } from "./acknowledgements.ts";
 import { AwaitedReads } from "./awaited-reads.ts";
@@ -524,11 +525,8 @@ async function readChanges(
 ): Promise<ReadonlyMap<number, ConfChange>> {
   const found = new Map<number, ConfChange>();
   for (const index of indexes) {
-    const bounds = { endIndex: logIndex(index + 1), maxBytes: 1, dataOnly: false };
-    const page = await journal.read({ replica, from: { index: logIndex(index) }, ...bounds });
-    for (const { kind, meta } of page.entries)
-      if (kind === entryKinds.config) found.set(index, decodeChange(meta));
-    page.release();
+    const entry = await entryAt(journal, replica, index);
+    if (entry?.kind === entryKinds.config) found.set(index, decodeChange(entry.meta));
   }
   return found;
 }

@@ -10,6 +10,7 @@
 import { joinBytes } from "../bytes/join.ts";
 import { privateSlice } from "../bytes/slab-pool.ts";
 import { Fault } from "../errors.ts";
+import { entryAt } from "./entry-at.ts";
 import {
   entryKinds,
   firstWholeIndex,
@@ -109,11 +110,8 @@ async function placeAt(
 ): Promise<{ readonly nextOffset: number; readonly time: number | null }> {
   const { replica, lastIndex, nextOffset, lastTime } = state;
   if (index > lastIndex) return { nextOffset, time: lastTime };
-  const bounds = { endIndex: logIndex(index + 1), maxBytes: 1, dataOnly: false };
   try {
-    const page = await journal.read({ replica, from: { index: logIndex(index) }, ...bounds });
-    const [{ baseOffset, time }] = page.entries;
-    page.release();
+    const { baseOffset, time } = (await entryAt(journal, replica, index))!;
     return { nextOffset: baseOffset, time };
   } catch (error) {
     const found = error instanceof Fault ? error.members["offset"] : null;
