@@ -119,8 +119,8 @@ export function callerOf(
   return { ...credential, host: credential.actsFrom ?? host, request };
 }
 
-/** Whose idempotency keys and group tokens these are: two subjects of one principal must not share receipts. */
-export function ownerOf({ principal, subject }: Credential): string {
+/** Whose idempotency keys, group tokens or queries these are: two subjects of one principal are strangers to each other. */
+export function ownerOf({ principal, subject }: Pick<Credential, "principal" | "subject">): string {
   // Stored key hashes and issued group tokens cover this name. With another, a retry across an upgrade would be written twice.
   if (principal === anonymous.principal && subject === null) return "anonymous";
   return subject === null ? principal : JSON.stringify([principal, subject]);

@@ -3,6 +3,7 @@
 // A subscription has no ACLs of its own. DESCRIBE on its group shows it; who may read its group and its topics may change it;
 // to everybody else it is not there. Left to others: all that it does (src/push).
 
+import { ownerOf } from "../../src/authorize.ts";
 import { topicNameFault } from "../../src/legal-topic-name.ts";
 import { Fault, faultOf, refuse, type Refusal } from "../../src/errors.ts";
 import type { Guard, Push } from "../../src/push/push.ts";
@@ -277,7 +278,7 @@ async function withStatus(call: Call, push: Push, subscription: Subscription) {
   const lastAttempt = isHidden ? { ...last, error: "(hidden)" } : last;
   const json = jsonOf(call, push, subscription);
   const knowsTopics =
-    json.owner === call.caller.principal ||
+    ownerOf(subscription.owner) === ownerOf(call.caller) ||
     json.topics.length === subscription.settings.topics.length;
   const problem = knowsTopics ? report.problem : report.problem && "(hidden)";
   return { ...json, status: { ...report, problem, lag, lastAttempt } };

@@ -4,7 +4,7 @@
 // sees only streams that its owner may read now. Left to others: waking (waker.ts), who may ask (the door).
 
 import { Buffer } from "node:buffer";
-import type { Action } from "../authorize.ts";
+import { ownerOf, type Action } from "../authorize.ts";
 import type { TextRecord } from "../broker/folded-log.ts";
 import { Fault } from "../errors.ts";
 import { checkShare } from "../fair-share.ts";
@@ -225,7 +225,7 @@ export class Subscriptions {
   #handOver(before: Subscription, owner: Subscription["owner"]): TextRecord[] {
     const { security } = this.#parts;
     const isFree =
-      owner.principal === before.owner.principal ||
+      ownerOf(owner) === ownerOf(before.owner) ||
       security.ended(callerFor(security, before.owner))?.code === "authentication_failed";
     const isSame = JSON.stringify(owner) === JSON.stringify(before.owner);
     return isFree && !isSame ? [rows.subscription(before.id, { ...before, owner })] : [];

@@ -7,6 +7,7 @@ import { removeAcls } from "../../src/security/acls.ts";
 import { addApiKey, revokeApiKey } from "../../src/security/api-keys.ts";
 import { theNode } from "../../src/security/principals.ts";
 import { aclOf, startSecureNode } from "../security/secure-node.ts";
+import { startShop } from "../security/shop.ts";
 import { ask, forkOf, statusOf } from "./requests.ts";
 
 setDefaultTimeout(60_000);
@@ -118,4 +119,21 @@ test("below level 3 the mount says why not, and makes no topic", async () => {
   await using node = await startSecureNode({ program: { levels: [2, 2] } });
   const refused = await ask(node, "PUT s", as(node.admin));
   expect(await refused.json()).toMatchObject({ error: { code: "UNSUPPORTED_VERSION" } });
+});
+
+test("a token's subject does not take over the subscription of another", async () => {
+  await using shop = await startShop();
+  const common = [
+    { do: "read", group: "work" },
+    { do: "write", topic: "wakes" },
+  ];
+  const ann = await shop.tokenOf("ann", { may: [...common, { do: "read", topic: "notes" }] });
+  const bob = await shop.tokenOf("bob", { may: common });
+  const path = "__ds/subscriptions/work";
+  const body = { type: "pull-wake", wake_stream: "wakes", pattern: "notes" };
+  await ask(shop, "PUT notes", { ...as(shop.admin), body: "work" });
+  expect(await statusOf(shop, `PUT ${path}`, { ...as(ann), body })).toBe(201);
+  expect(await statusOf(shop, `PUT ${path}`, { ...as(bob), body })).toBe(200);
+  const shown = await ask(shop, `GET ${path}`, as(shop.admin));
+  expect(await shown.json()).toMatchObject({ streams: [{ path: "notes" }] });
 });

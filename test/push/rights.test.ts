@@ -8,6 +8,7 @@ import { addAcls } from "../../src/security/acls.ts";
 import { addApiKey, revokeApiKey } from "../../src/security/api-keys.ts";
 import { theNode } from "../../src/security/principals.ts";
 import { aclOf, startSecureNode } from "../security/secure-node.ts";
+import { startShop } from "../security/shop.ts";
 import { until } from "../world/real-time.ts";
 import { ask, startReceiver } from "./receiver.ts";
 
@@ -105,6 +106,23 @@ test("a subscription's problem tells no stranger the name of a hidden topic", as
   const stranger = { url: node.url, key: await node.keyOf("stranger") };
   expect((await ask(stranger, `GET ${one.path}`)).status.problem).toBe("(hidden)");
   expect((await ask(one.user, `GET ${one.path}`)).status.problem).toContain("topic eve");
+});
+
+test("nor does it tell another subject of its owner's principal", async () => {
+  await using shop = await startShop({ jobs: { secrets, pushAllow: ["127.0.0.1"] } });
+  await using receiver = startReceiver();
+  const [group, topic] = [{ group: "work" }, { topic: "orders" }].map((of) => ({
+    do: "read",
+    ...of,
+  }));
+  const ann = { url: shop.url, key: await shop.tokenOf("ann", { may: [group, topic] }) };
+  const bob = { url: shop.url, key: await shop.tokenOf("bob", { may: [group] }) };
+  const path = "/v1/subscriptions/work";
+  await ask(ann, `PUT ${path}`, { group: "work", topics: ["orders"], url: receiver.url });
+  const denial = { ...aclOf("shop", "all", "topic", "orders"), permission: "deny" } as const;
+  await addAcls(shop.security, theNode, [denial]);
+  expect((await ask(ann, `GET ${path}`)).status.problem).toContain("topic orders");
+  expect((await ask(bob, `GET ${path}`)).status.problem).toBe("(hidden)");
 });
 
 test("the log holds neither secret nor path, and nobody writes to it", async () => {

@@ -196,3 +196,17 @@ test("a token's read or write lets it run SQL, unless the row has a key or names
   const other = await holding(...ownOrders("ann"), { do: "read", group: "g" });
   expect(await other.refusal("SHOW STREAMS")).toContain("may not describe topic");
 }, 60_000);
+
+test("a token's subject cannot close the query of another", async () => {
+  await using shop = await startShop();
+  const may = [{ do: "read", topic: "orders" }];
+  const [ann, bob] = [await shop.tokenOf("ann", { may }), await shop.tokenOf("bob", { may })];
+  const create = "CREATE STREAM orders (id INT) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON')";
+  await sqlAt(shop.url, shop.admin).rows(create);
+  const sql = "SELECT * FROM orders EMIT CHANGES;";
+  const pushed = await shop.send(ann, "POST /compat/ksql/query-stream", { sql });
+  const { value: head } = await pushed.body!.getReader().read();
+  const { queryId } = JSON.parse(new TextDecoder().decode(head)) as { queryId: string };
+  const close = (token: string) => shop.status(token, "POST /compat/ksql/close-query", { queryId });
+  expect([await close(bob), await close(ann)]).toEqual([400, 200]);
+}, 60_000);

@@ -1,5 +1,6 @@
 // POST /query and /query-stream: one SELECT or PRINT, in one of ksqlDB's three forms. POST /close-query ends one.
 
+import { ownerOf } from "../../../src/authorize.ts";
 import { Fault, type Refusal } from "../../../src/errors.ts";
 import { fail } from "../../../src/sql/errors.ts";
 import { timesAsTexts } from "../../../src/sql/formats/json-values.ts";
@@ -82,7 +83,7 @@ export function queryStream(call: RouteContext): Promise<HttpAnswer> {
 export async function closeQuery(call: RouteContext): Promise<object> {
   const { queryId } = await bodyOf(call);
   const found = running.get(call.services)?.get(queryId as string);
-  if (found?.call.caller.principal !== call.caller.principal)
+  if (found === undefined || ownerOf(found.call.caller) !== ownerOf(call.caller))
     throw new Fault("invalid_request", "This node runs no query of yours with that id");
   found.end();
   return {};
