@@ -45,6 +45,8 @@ function specOf(name: string, retryEnds?: number[]): ConnectorSpec {
 const ask = (verb: string, of: object) =>
   Array.fromAsync(transient({ verb, of }, { client, folders, world: systemWorld } as never));
 
+const warnings: (string | null)[] = [];
+
 /** Copies the topic `name` until the group's offsets add up to `sum`. */
 async function copy(name: string, sum: number, retryEnds?: number[]): Promise<void> {
   const over = new AbortController();
@@ -59,7 +61,7 @@ async function copy(name: string, sum: number, retryEnds?: number[]): Promise<vo
     mayGoOn: async () => true,
     answer() {},
     log() {},
-    warn() {},
+    warn: (_: string, text: string | null) => warnings.push(text),
     report() {},
   } as unknown as Task<ConnectorSpec>);
   const reached = eventually(
@@ -154,6 +156,21 @@ test("a sink that goes on waits for no leader, unless it needs the ends as the s
   Object.assign(sqlSink, { needsEnds: searchSink.needsEnds });
   await copy("resumed", 3).finally(() => Reflect.deleteProperty(sqlSink, "needsEnds"));
   expect(hasWaited()).toBe(true);
+});
+
+test("a gap that a task cannot see while the leader is away fails it, and the next one warns", async () => {
+  database.exec("CREATE TABLE cut (id)");
+  await broker.send("cut", [{ value: { id: 1 } }]);
+  await copy("cut", 1);
+  await broker.send("cut", [{ value: { id: 2 } }, { value: { id: 3 } }]);
+  await broker.fetch("/v1/topics/cut/partitions/0/records?before=2", { method: "DELETE" });
+  const [told] = await client.admin.listPartitions("cut");
+  using _ = spyOn(client.admin, "listPartitions").mockResolvedValueOnce([
+    { ...told, logStartOffset: 0, highWatermark: 0 },
+  ]);
+  await expect(copy("cut", 3)).rejects.toMatchObject({ code: "offset_out_of_range" });
+  await copy("cut", 3);
+  expect(warnings).toContain("cut-0: offsets 1 to 1 were deleted before they were read");
 });
 
 test("a task is told the ends of more partitions than one request names", async () => {

@@ -92,7 +92,8 @@ export async function assign(
   return assigned;
 }
 
-/** Waits for no leader, and may have 0 for a partition whose leader is away. */
+/** Waits for no leader, and may have 0 for a partition whose leader is away. A gap that this hides fails the first read, and
+ *  the next task warns of it. */
 async function knownBounds(client: Client, topic: string, partitions: readonly number[]) {
   const wanted = new Set(partitions);
   return (await client.admin.listPartitions(topic))
