@@ -1,7 +1,8 @@
 // Streams are found, made, changed and deleted. A stream is a topic with one partition, and a row of the catalog.
 //
 // The topic is made before its row and deleted before it, and a row without its topic counts for nothing: so a crash between
-// the two leaves no stream that is half there.
+// the two leaves no stream that is half there. An empty topic may stay, also where the basin is deleted between the two: another
+// request may have taken it for its stream by then, so it is not deleted.
 
 import { isDeepStrictEqual } from "node:util";
 import { granted } from "../errors.ts";

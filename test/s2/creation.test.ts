@@ -190,3 +190,16 @@ test.each([37, 200_000])(
   },
   60_000,
 );
+
+test("the topic of a creation that its basin's deletion overtook is taken by the next one", async () => {
+  const { cluster, slow, other } = await twoDoors();
+  const change = slow.catalog.change.bind(slow.catalog);
+  spyOn(slow.catalog, "change").mockImplementationOnce(async (decide) => {
+    await other.basins.delete(name.basin, () => undefined);
+    return await change(decide);
+  });
+  expect(await cluster.until(slow.streams.provision(name, how).catch(() => null))).toBeNull();
+  const { topicId } = cluster.broker(1).topics.named("s2.my-basin.s")!;
+  await cluster.until(other.basins.provision({ name: name.basin, location: null }, how));
+  expect((await cluster.until(other.streams.provision(name, how))).row.topicId).toBe(topicId);
+}, 60_000);
