@@ -3,8 +3,10 @@
 import { afterAll, expect, spyOn, test } from "bun:test";
 import { pack } from "msgpackr";
 import { IncomingBody } from "../../edge/http/incoming-body.ts";
+import { ScriptCall } from "../../edge/server/sql/script-call.ts";
 import { parseStatement } from "../../src/sql/parser.ts";
 import { planPull } from "../../src/sql/plan/transient.ts";
+import { Pulls } from "../../src/sql/pull.ts";
 import type { Query } from "../../src/sql/syntax.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { orders, revenue, sqlAt } from "./node-sql.ts";
@@ -65,6 +67,36 @@ test("/inserts-stream takes more small rows at once than one INSERT does", async
     `{"target":"orders"}\n${'{"total":1}\n'.repeat(1_500)}`,
   );
   expect(acks).toEndWith('{"status":"ok","seq":1499}\n');
+}, 60_000);
+
+test("/inserts-stream does not search a row again for each byte of it that comes", async () => {
+  const body = Buffer.from(`{"target":"orders"}\n{"total":1${"\t".repeat(2_000)}}\n`);
+  let at = 0;
+  using _ = spyOn(IncomingBody.prototype, "read").mockImplementation(async function (
+    this: IncomingBody,
+  ) {
+    return at < body.length ? body.subarray(at, ++at) : null;
+  });
+  using searches = spyOn(String.prototype, "lastIndexOf");
+  expect(await ksql("inserts-stream", " ")).toEndWith('{"status":"ok","seq":0}\n');
+  expect(searches.mock.calls.filter(([text]) => text === "\n").length).toBeLessThan(10);
+}, 60_000);
+
+test("a caller that leaves during a pull query causes no unexpected error", async () => {
+  const caller = new AbortController();
+  using parts = spyOn(ScriptCall.prototype, "parts");
+  parts.mockImplementation(function (this: ScriptCall) {
+    parts.mockRestore();
+    Object.defineProperty(this.call.context.request, "signal", { value: caller.signal });
+    return this.parts();
+  });
+  using lines = spyOn(Pulls.prototype, "lines");
+  lines.mockImplementation(function (this: Pulls, ...asked) {
+    lines.mockRestore();
+    caller.abort();
+    return this.lines(...asked);
+  });
+  expect(await sql.refusal("SELECT * FROM revenue")).toContain("given up");
 }, 60_000);
 
 const keptBy = async (answer: () => Promise<string>): Promise<number> => {

@@ -121,6 +121,8 @@ async function* linesOf(call: RouteContext): AsyncGenerator<string[]> {
     } catch {
       throw new Fault("invalid_request", "The body is not UTF-8");
     }
+    // Else a row that comes byte by byte would be searched again for each.
+    if (chunk?.includes(10) === false && rest.length <= scriptCharsMax) continue;
     for (
       let end = rest.lastIndexOf("\n", scriptCharsMax);
       end >= 0;

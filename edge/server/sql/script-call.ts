@@ -30,15 +30,19 @@ const treeBytesPerChar = 16;
 export class ScriptCall {
   readonly call: RouteContext;
   readonly #ending = new AbortController();
+  /** Aborted: what runs ends. */
+  readonly #signal: AbortSignal;
   #script: Script | undefined;
 
   constructor(call: RouteContext) {
+    const { context, services } = call;
     this.call = call;
+    this.#signal = AbortSignal.any([this.#ending.signal, context.request.signal, services.closing]);
   }
 
   async parts(): Promise<ScriptParts> {
     const { call } = this;
-    const { broker, world, closing } = call.services;
+    const { broker, world } = call.services;
     const { principal, narrowed, host, subject } = call.caller;
     return {
       broker,
@@ -62,7 +66,7 @@ export class ScriptCall {
       confirmCaller: async () => void granted(await confirmCaller(call)),
       step: () => call.step(),
       throttleRead: async () => void granted(await throttle(call, "consumer_byte_rate")),
-      signal: AbortSignal.any([this.#ending.signal, call.context.request.signal, closing]),
+      signal: this.#signal,
     };
   }
 
@@ -129,15 +133,21 @@ export class ScriptCall {
         if (this.#script !== undefined) check({ isCutShort: false });
         if (item !== "") yield item;
       }
-      if (this.#script?.isOver === false && this.call.context.request.signal.aborted) {
-        const detail = "The script was given up: keep the sending side open until it is answered";
-        throw new Fault("overloaded", detail, { sideEffects: "unknown" });
-      }
+      if (this.#script?.isOver === false && this.call.context.request.signal.aborted)
+        throw givenUp();
+    } catch (thrown) {
+      // A pull query throws the signal's reason.
+      throw thrown === this.#signal.reason ? givenUp() : thrown;
     } finally {
       stop();
       check({ isCutShort: this.#script?.isOver !== true });
     }
   }
+}
+
+function givenUp(): Fault {
+  const detail = "The script was given up: keep the sending side open until it is answered";
+  return new Fault("overloaded", detail, { sideEffects: "unknown" });
 }
 
 export function refusalOfSql(thrown: unknown): Refusal {
