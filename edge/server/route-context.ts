@@ -132,10 +132,10 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     return this.route.mayUndo === true || changesSomething(this.route.action);
   }
 
-  /** null: the caller may. Audited. */
-  forbidden(action: Action, resource: Resource): Refusal | null {
+  /** null: the caller may. Audited. `told`: as for denial(). */
+  forbidden(action: Action, resource: Resource, told?: string): Refusal | null {
     if (!this.services.security.authorize(this.caller, action, resource))
-      return this.denial(action, resource);
+      return this.denial(action, resource, told);
     if (this.isChange) (this.#used ??= []).push([action, resource]);
     return null;
   }
@@ -199,10 +199,11 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     return this.services.security.watch(this.caller, () => this.lapsed() ?? also?.() ?? null, end);
   }
 
-  /** The answer to a caller who may not: 401 where a credential could help, else 403. */
+  /** The answer to a caller who may not: 401 where a credential could help, else 403. `told`: words for a resource whose name is hidden. */
   denial(
     action: Action,
     resource: { readonly type: Resource["type"]; readonly name?: string },
+    told?: string,
   ): Refusal {
     const {
       caller,
@@ -211,7 +212,7 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     const unavailable = security.unavailable(caller);
     if (unavailable !== null) return unavailable;
     const name = resource.name === undefined ? "" : ` ${resource.name}`;
-    const detail = `${caller.principal} may not ${action} ${resource.type}${name}`;
+    const detail = `${caller.principal} may not ${action} ${told ?? resource.type + name}`;
     if (security.enforces(action, resource) && caller.principal === anonymous.principal)
       return refuse("authentication_failed", `${detail}. Send Authorization: Bearer KEY`);
     const isTokenAtFault =

@@ -53,14 +53,8 @@ export class ScriptCall {
       rights: {
         may: (action, name) => call.may(action, { type: "topic", name }),
         demand(action, name, of) {
-          const refusal = call.forbidden(action, { type: "topic", name });
-          if (refusal === null) return;
-          const told = of === undefined || call.shows(name) ? `topic ${name}` : `a topic of ${of}`;
-          const detail = refusal.detail.replace(
-            `${action} topic ${name}`,
-            () => `${action} ${told}`,
-          );
-          granted({ ...refusal, detail });
+          const told = of === undefined || call.shows(name) ? undefined : `a topic of ${of}`;
+          granted(call.forbidden(action, { type: "topic", name }, told));
         },
       },
       confirmCaller: async () => void granted(await confirmCaller(call)),
