@@ -121,24 +121,27 @@ export const readRoutes: readonly Route[] = [
 function handleRead(call: ReadCall): Answering {
   const { topics, cluster } = call.services.broker;
   const former = topics.named(call.topic)?.topicId;
-  const answering = readNearest(call);
+  const answering = readNearest(call, call.query.waitMs ?? 0);
   if (!(answering instanceof Promise) || call.topicId !== "" || call.query.offset !== undefined)
     return answering;
   return answering.then(async (answer) => {
     if (answer.status !== 404 || !(await cluster.catchUp()).ok) return answer;
     const isAnother = (topics.named(call.topic)?.topicId ?? former) !== former;
-    return isAnother ? await readNearest(call) : answer;
+    return isAnother ? await readNearest(call, beginAgain(call)) : answer;
   });
 }
 
-function readNearest(call: ReadCall): Answering {
+function readNearest(call: ReadCall, waitMs: number): Answering {
   const { from = "earliest", offset, cursor, last, timestamp, before } = call.query;
-  if (from === "latest" || (offset ?? cursor ?? before) !== undefined)
-    return read(call, call.consistency);
+  if (from === "latest" || (offset ?? cursor ?? before) !== undefined) return read(call, waitMs);
   // Where the log starts is history too, unless it has just moved.
   const isHistory =
     (last ?? timestamp) === undefined && call.services.broker.cluster.spansRegions();
-  return readAnew(call, read(call, isHistory ? "local" : call.consistency), startRetriesMax);
+  return readAnew(
+    call,
+    read(call, waitMs, isHistory ? "local" : call.consistency),
+    startRetriesMax,
+  );
 }
 
 const startRetriesMax = 3;
@@ -147,12 +150,19 @@ const startRetriesMax = 3;
 function readAnew(call: ReadCall, answering: Answering, retries: number): Answering {
   if (retries === 0 || !(answering instanceof Promise)) return answering;
   return answering.then((answer) =>
-    answer.status === 416 ? readAnew(call, read(call, call.consistency), retries - 1) : answer,
+    answer.status === 416 ? readAnew(call, read(call, beginAgain(call)), retries - 1) : answer,
   );
 }
 
+/** Takes back the refusal's header, and gives what is left of waitMs. */
+function beginAgain({ context, query, services }: ReadCall): number {
+  delete context.ownHeaders["cache-control"];
+  const spentMs = Math.floor(services.world.monotonic() - context.startedAt);
+  return Math.max(0, (query.waitMs ?? 0) - spentMs);
+}
+
 /** `consistency`: of the start alone. */
-function read(call: ReadCall, consistency: ReadCall["consistency"]): Answering {
+function read(call: ReadCall, waitMs: number, consistency = call.consistency): Answering {
   const { services, query } = call;
   const view = services.broker.topics.named(call.topic);
   if (view === null) return call.refuse(unknownTopic(call));
@@ -173,6 +183,7 @@ function read(call: ReadCall, consistency: ReadCall["consistency"]): Answering {
     consistency,
     seen,
     isolation,
+    waitMs,
   } as const;
   const start = resolveStart(services, asked);
   return start instanceof Promise
@@ -183,7 +194,7 @@ function read(call: ReadCall, consistency: ReadCall["consistency"]): Answering {
 function readFrom(
   call: ReadCall,
   start: Start | Refusal,
-  { view, filter }: Pick<ReadRequest, "view" | "filter">,
+  { view, filter, waitMs }: Pick<ReadRequest, "view" | "filter" | "waitMs">,
 ): Answering {
   const { query } = call;
   if (!start.ok) return call.refuse(start);
@@ -199,25 +210,25 @@ function readFrom(
     return readBackwards(call, { view, end: start, as, decode, filter, maxRecords, maxBytes });
   }
   weighPartitions(call, start.positions.length);
-  return readForwards(call, start, { view, as, filter });
+  return readForwards(call, start, { view, as, filter, waitMs });
 }
 
 function readForwards(
   call: ReadCall,
   start: Start,
-  { view, as, filter }: Pick<ReadRequest, "view" | "as" | "filter">,
+  { view, as, filter, waitMs }: Pick<ReadRequest, "view" | "as" | "filter" | "waitMs">,
 ): Promise<HttpAnswer> | HttpAnswer {
   const { query, consistency } = call;
-  const { waitMs, minBytes } = query;
+  const { minBytes } = query;
   // With 0 no fetch would wait, and the answer or its caller would ask again and again.
   const least = minBytes || pageFields.minBytes.schema.default;
   if (wantsBatches(call)) {
     const { positions } = start;
     const { maxBytes = pageFields.maxBytes.schema.default } = query;
-    return readBatches(call, { view, positions, maxBytes, minBytes: least, waitMs: waitMs ?? 0 });
+    return readBatches(call, { view, positions, maxBytes, minBytes: least, waitMs });
   }
   const form = wantsLines(call) ? "lines" : "object";
-  if (form === "lines" && (waitMs ?? minBytes) !== undefined) return call.refuse(notOfLines);
+  if (form === "lines" && (query.waitMs ?? minBytes) !== undefined) return call.refuse(notOfLines);
   const unbounded = form === "lines" ? Infinity : undefined;
   const answer = new ReadAnswer(call, {
     view,
@@ -233,7 +244,7 @@ function readForwards(
     ),
     maxBytes: query.maxBytes ?? unbounded ?? pageFields.maxBytes.schema.default,
     minBytes: least,
-    waitMs: waitMs ?? 0,
+    waitMs,
     consistency,
     form,
   });

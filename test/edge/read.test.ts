@@ -326,3 +326,20 @@ test.each([
   const answer = await get(`/partitions/0/records?${start}`);
   expect(answer.status === 200 ? valuesOf(answer) : answer.json.code).toEqual(told);
 });
+
+test("a read that begins again waits for the rest of its time, and keeps no header of the refusal", async () => {
+  await write(0, "a");
+  const { records } = node.broker;
+  const fetch = records.fetch.bind(records);
+  const waits: unknown[] = [];
+  spyOn(records, "fetch").mockImplementation(async (request) => {
+    if (waits.push(request.maxWaitMs) === 1) {
+      await write(0, "b");
+      await node.ask("DELETE /v1/topics/t/partitions/0/records?before=1");
+      await node.world.run(3_000);
+    }
+    return await fetch(request);
+  });
+  const { headers } = await get("/partitions/0/records?waitMs=5000");
+  expect([waits, headers.get("cache-control")]).toEqual([[5_000, 2_000], "no-cache"]);
+});
