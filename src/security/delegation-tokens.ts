@@ -52,9 +52,9 @@ export function refuseTokenRequest(security: Security, caller: Caller): Refusal 
   return originOf(security, caller) === null ? notAllowed : null;
 }
 
-/** `lifetimeMs` below 1: the longest. */
 type Wanted = Pick<DelegationToken, "owner" | "renewers"> & { readonly lifetimeMs: number };
 
+/** `lifetimeMs` below 1: the longest. */
 export function createToken(security: Security, caller: Caller, wanted: Wanted) {
   return creations.run(caller.principal, () => createInTurn(security, caller, wanted));
 }
