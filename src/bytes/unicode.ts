@@ -89,6 +89,11 @@ export function encodeUtf8(text: string): Uint8Array<ArrayBuffer> {
   return encoder.encode(text);
 }
 
+/** Bytes stay the same array. */
+export function bytesOf(text: Utf8Text): Uint8Array {
+  return typeof text === "string" ? encoder.encode(text) : text;
+}
+
 /** The texts one behind another, as a fresh array: what is large is not put together as a text first. Those that
  *  are bytes are used up. */
 export function encodeUtf8All(texts: readonly Utf8Text[]): Uint8Array<ArrayBuffer> {

@@ -3,6 +3,7 @@
 // Operators with state ask for it by themselves. A join sends both sides through it, also a side whose key has not changed:
 // so topics need no equal numbers of partitions, nor the same partitioner.
 
+import { bytesOf } from "../bytes/unicode.ts";
 import type { Change } from "./change.ts";
 import type { Flow, Named } from "./graph.ts";
 import { keyBytes, toArray } from "./key-bytes.ts";
@@ -40,6 +41,3 @@ export function repartition<V>(input: Flow<V>, { name, check }: Named & Checked<
     },
   });
 }
-
-const bytesOf = (payload: Uint8Array | string): Uint8Array =>
-  typeof payload === "string" ? new TextEncoder().encode(payload) : payload;

@@ -5,6 +5,7 @@
 
 import { digitsMax } from "../bytes/decimal.ts";
 import { parseAnyNames } from "../bytes/numeric-names.ts";
+import { bytesOf } from "../bytes/unicode.ts";
 import type { Payload } from "../dataflow/change.ts";
 import type { Registry } from "../dataflow/ports.ts";
 import { synchronous } from "../synchronous.ts";
@@ -157,13 +158,9 @@ function parseExactly(text: string): unknown {
   });
 }
 
-export const bytesOf = (payload: Encoded): Uint8Array =>
-  typeof payload === "string" ? encoder.encode(payload) : payload;
-
 const textOf = (payload: Encoded): string =>
   typeof payload === "string" ? payload : decoder.decode(payload);
 
-const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const exactJson = JSON as unknown as { rawJSON(text: string): unknown };
 

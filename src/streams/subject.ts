@@ -3,13 +3,14 @@
 // Values are what the HTTP door shows of such a record as JSON. Each record is read by the schema that it names; records are
 // written by the subject's version as it is when the app starts. The codecs are loaded when the first schema is.
 
+import { bytesOf } from "../bytes/unicode.ts";
 import type { Registry } from "../dataflow/ports.ts";
 import { frame, splitId, subjectPath, type SchemaId } from "../records/schema-id.ts";
 import type { Codec } from "../registry/codec.ts";
 import type { SchemaSource, SchemaType } from "../registry/format.ts";
 import { fetchSource, sourceFetcher, type Stored } from "../registry/schema-body.ts";
 import { decodeWithOrigin, encodeByOrigin, type Registered } from "./origins.ts";
-import { bytesOf, json, type Serde } from "./serde.ts";
+import { json, type Serde } from "./serde.ts";
 
 export interface SubjectOptions {
   /** To write with. Default: the latest. */

@@ -1,8 +1,9 @@
 import { expect, test } from "bun:test";
 import avsc from "avsc";
+import { bytesOf } from "../../src/bytes/unicode.ts";
 import type { Registry } from "../../src/dataflow/ports.ts";
 import * as streams from "../../src/streams/index.ts";
-import { bytesOf, parseJson, type Serde } from "../../src/streams/serde.ts";
+import { parseJson, type Serde } from "../../src/streams/serde.ts";
 import { startBroker } from "../../src/testing/index.ts";
 
 const {

@@ -1,11 +1,11 @@
 // The converters of single values: text, bytes, and numbers and booleans as Kafka's serializers write them (big end first).
 
-import { decodeUtf8Lenient } from "../../bytes/unicode.ts";
+import { bytesOf, decodeUtf8Lenient } from "../../bytes/unicode.ts";
 import { Mismatch } from "../../registry/codec.ts";
 import { int64, isStruct, memberOf, type Schema } from "../data.ts";
 import { anyJson, wrong, writersOf } from "./json-writer.ts";
 import { valueText } from "./value-text.ts";
-import { bytesOf, type Converter, type Wire } from "./wire.ts";
+import { type Converter, type Wire } from "./wire.ts";
 
 /** A struct is Java's `Struct{id=1}`, so that keys find the partitions they had; without a schema it is JSON. */
 export const stringConverter = converter(

@@ -5,6 +5,7 @@
 // Promise: the registry is asked once for each schema and subject in use. What it refuses is a DataError; when it cannot be
 // reached, the error is an ordinary one. Left to others: each format's mapping to Connect's schemas.
 
+import { bytesOf } from "../../bytes/unicode.ts";
 import {
   frame,
   schemaPath,
@@ -26,7 +27,7 @@ import { bool, int, oneOfClasses, type ConfigOf } from "../config.ts";
 import { DataError, oncePerSchema, type Schema } from "../data.ts";
 import { schemaOfValue } from "../infer.ts";
 import type { Writer } from "./json-writer.ts";
-import { bytesOf, type Converter, type Typed } from "./wire.ts";
+import { type Converter, type Typed } from "./wire.ts";
 
 /** Confluent's REST API of the cluster's registry; `path`: "/schemas/ids/1". */
 export type AskRegistry = (path: string, init?: RequestInit) => Promise<Response>;

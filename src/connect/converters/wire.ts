@@ -1,6 +1,6 @@
 // What a converter is: the way between a value with its schema and the bytes of a record.
 
-import { decodeUtf8, encodeUtf8 } from "../../bytes/unicode.ts";
+import { decodeUtf8 } from "../../bytes/unicode.ts";
 import { Mismatch } from "../../registry/codec.ts";
 import type { Schema } from "../data.ts";
 
@@ -28,6 +28,3 @@ export function textOf(wire: string | Uint8Array): string {
   if (text !== null) return text;
   throw new Mismatch("is not UTF-8. Name the converter that wrote it, such as AvroConverter");
 }
-
-export const bytesOf = (wire: string | Uint8Array): Uint8Array =>
-  typeof wire === "string" ? encodeUtf8(wire) : wire;

@@ -4,10 +4,10 @@
 // Idempotency-Key, by which a receiver can take each once.
 
 import { Buffer } from "node:buffer";
+import { bytesOf } from "../../../bytes/unicode.ts";
 import { bool, int, oneOf, text, type ConfigOf } from "../../config.ts";
 import { anyJson } from "../../converters/json-writer.ts";
 import { readableJson } from "../../converters/readable.ts";
-import { bytesOf } from "../../converters/wire.ts";
 import { DataError, type SinkRecord } from "../../data.ts";
 import { defineSink, type SinkContext, type SinkWriter } from "../../plugin.ts";
 import { isOk, toldBy, unsupported } from "../../remote.ts";

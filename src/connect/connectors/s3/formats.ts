@@ -2,9 +2,9 @@
 
 import { Buffer } from "node:buffer";
 import { gzipSync } from "node:zlib";
+import { bytesOf } from "../../../bytes/unicode.ts";
 import { asDataError } from "../../converters/readable.ts";
 import { writersOf } from "../../converters/json-writer.ts";
-import { bytesOf } from "../../converters/wire.ts";
 import { DataError, kindOf, type Schema, type SinkRecord } from "../../data.ts";
 import type { S3Context, S3Settings } from "./settings.ts";
 
