@@ -168,7 +168,8 @@ test("a gap that a task cannot see while the leader is away fails it, and the ne
   using _ = spyOn(client.admin, "listPartitions").mockResolvedValueOnce([
     { ...told, logStartOffset: 0, highWatermark: 0 },
   ]);
-  await expect(copy("cut", 3)).rejects.toMatchObject({ code: "offset_out_of_range" });
+  const failure = await copy("cut", 3).catch((thrown: unknown) => thrown);
+  expect(failure).toMatchObject({ code: "offset_out_of_range" });
   await copy("cut", 3);
   expect(warnings).toContain("cut-0: offsets 1 to 1 were deleted before they were read");
 });
