@@ -1,6 +1,6 @@
 // Partitions move among one to three replicas, their lines break in the middle of changes, and one node comes back from an older copy.
 //
-//   bun test/broker/broken-moves.ts [--seeds N] [--from N] [--trace PARTITION] [--twists A,B|drawn]        broken-moves.test.ts runs a few
+//   bun test/broker/broken-moves.ts [--seeds N] [--from N] [--step N] [--trace PARTITION] [--twists drawn,A,B]   broken-moves.test.ts runs a few
 //
 // The other simulators hardly ever stop a change between its entry and its commit. Here each log has lines of its own, which break
 // at just such messages. Node 1 holds no partition and never stops, so the restored node is always warned.
@@ -29,8 +29,8 @@ import { committedEndOf, holdersOf, namesOf, recordsOn, traceReplica } from "./r
 
 const partitionCount = 16;
 
-/** What else a world may have. */
-const allTwists = [
+/** What else a world may have. One more here would give each seed of `--twists drawn` another world. */
+const drawnTwists = [
   "calm", // all moves have ended at the restore, as the docs ask for
   "crashes", // of the restored node, in the middle of its quarantine
   "cuts", // between whole nodes
@@ -46,6 +46,7 @@ const allTwists = [
   "twice", // the same copy is put back again, or one from the quarantine
   "wide", // up to five replicas
 ] as const;
+const allTwists = [...drawnTwists, "cancels"] as const; // of moves, at any of their steps
 type Twist = (typeof allTwists)[number];
 
 interface Options {
@@ -117,6 +118,8 @@ class BrokenMoves {
   #written = 0;
   /** Partitions that needed `cluster recover`. */
   recovered = 0;
+  /** Moves that a cancel has turned around. */
+  cancelled = 0;
 
   constructor(cluster: BrokerCluster, { traced = -1, twists = [] }: Options) {
     this.#twists = twists;
@@ -180,6 +183,7 @@ class BrokenMoves {
     if (change !== undefined) log.awaited.set(to, change.index);
     if ((change === undefined && !commits) || log.breakChance === 0) return entries.length;
     if (random.chance(0.3)) this.#cluster.world.defer(() => void this.#write(log, from));
+    if (this.#draws("cancels", 0.15)) this.#cancel(log, random.pick([10, 100]));
     if (![0, to].includes(log.unlucky) || !random.chance(log.breakChance)) return entries.length;
     const kind = random.pick(["before", "within", "after", "the answer"]);
     log.broken.add(kind === "the answer" ? lineOf(to, from) : lineOf(from, to));
@@ -410,6 +414,20 @@ class BrokenMoves {
         return { topic: "t", partition, nodes };
       });
     await cluster.until(cluster.broker(1).cluster.reassign(moves));
+    for (const log of this.#logs) if (this.#draws("cancels", 0.3)) this.#cancel(log, 1_500);
+  }
+
+  /** One that is refused excuses nothing. */
+  #cancel(log: Log, delayMsMax: number): void {
+    const cancel = async (): Promise<void> => {
+      const wanted = { topic: "t", partition: log.partition, nodes: null };
+      const [outcome] = await this.#cluster.broker(1).cluster.reassign([wanted]);
+      if (log.partition === this.#traced) this.#trace(`cancel ${JSON.stringify(outcome)}`);
+      if (!outcome.ok) return;
+      this.cancelled += 1;
+      log.mayBeLost = true;
+    };
+    this.#cluster.world.setTimer(this.#random.below(delayMsMax), () => void cancel());
   }
 
   /** At each replica's own node: two of them may take themselves for leaders. */
@@ -535,7 +553,7 @@ export async function runBrokenMoves(seed: number, options: Options = {}) {
     return Promise.resolve(refuse("request_timed_out", "a test says so"));
   };
   try {
-    return { faults: await world.run(), recovered: world.recovered };
+    return { faults: await world.run(), recovered: world.recovered, cancelled: world.cancelled };
   } finally {
     Object.assign(prototype, { receive, confirmMembers });
   }
@@ -546,26 +564,26 @@ if (import.meta.main) {
     options: {
       seeds: { type: "string", default: "1" },
       from: { type: "string", default: "1" },
+      step: { type: "string", default: "1" },
       trace: { type: "string", default: "-1" },
       twists: { type: "string", default: "" },
     },
   });
-  const [from, seeds] = [Number(values.from), Number(values.seeds)];
-  const counts = { partitions: seeds * partitionCount, recovered: 0, faults: 0 };
-  for (let seed = from; seed < from + seeds; seed += 1) {
-    const twists =
-      values.twists === "drawn"
-        ? new Stream(seed, "twists").some(allTwists, 3)
-        : allTwists.filter((twist) => values.twists.split(",").includes(twist));
+  const [from, seeds, step] = [values.from, values.seeds, values.step].map(Number);
+  const named = values.twists.split(",");
+  const counts = { partitions: seeds * partitionCount, recovered: 0, cancelled: 0, faults: 0 };
+  for (let seed = from; seed < from + seeds * step; seed += step) {
+    const drawn = new Stream(seed, "twists").some(drawnTwists, named.includes("drawn") ? 3 : 0);
+    const twists = [...drawn, ...allTwists.filter((twist) => named.includes(twist))];
     const options = { traced: Number(values.trace), twists };
-    const { faults, recovered } = await runBrokenMoves(seed, options).catch((error: unknown) => ({
-      faults: [String(error)],
-      recovered: 0,
-    }));
+    const { faults, recovered, cancelled } = await runBrokenMoves(seed, options).catch(
+      (error: unknown) => ({ faults: [String(error)], recovered: 0, cancelled: 0 }),
+    );
     if (faults.length > 0)
       console.log(`seed ${seed} [${twists.join()}], partition ${faults.join("; ")}`);
     counts.faults += faults.length;
     counts.recovered += recovered;
+    counts.cancelled += cancelled;
   }
   console.log(counts);
   process.exit(counts.faults === 0 ? 0 : 1);
