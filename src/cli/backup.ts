@@ -13,7 +13,6 @@ import { parseIsoTime } from "../iso-time.ts";
 import { systemWorld as world } from "../world.ts";
 import { unlessLeaving, unreachable, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
-import { renewedCredential } from "./credential.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { byteText, plural, tableLines, timeText } from "./format.ts";
 import { printEach } from "./outcome.ts";
@@ -164,8 +163,7 @@ export async function withCluster<T>(
   { options, terminal }: Invocation,
   work: (cluster: Cluster) => Promise<T>,
 ): Promise<T> {
-  const { url, fetch = defaultEnvironment.fetch } = options;
-  const token = renewedCredential(options, terminal.env);
+  const { url, token, fetch = defaultEnvironment.fetch } = options;
   const urls = urlsOf(url);
   try {
     const patience = {

@@ -13,7 +13,6 @@ import {
   type NodeRow,
 } from "./cluster-answers.ts";
 import type { Invocation } from "./commands.ts";
-import { withNewLocalKey } from "./credential.ts";
 import { WrongUsage } from "./failure.ts";
 import { RollingRestart } from "./rolling-restart.ts";
 
@@ -38,9 +37,7 @@ export async function clusterUpgrade(call: Invocation): Promise<number> {
     return 0;
   }
   const level =
-    finish || hold
-      ? await change(options, { finish, without })
-      : await levelOf(withNewLocalKey(options, terminal.env));
+    finish || hold ? await change(options, { finish, without }) : await levelOf(options);
   await terminal.out(
     `${json ? JSON.stringify(level) : `The cluster works in level ${levelText(level)}`}\n`,
   );

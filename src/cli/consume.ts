@@ -26,7 +26,6 @@ import { systemWorld } from "../world.ts";
 import { word } from "../shell-word.ts";
 import { describeProblem, segment, unreachable, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
-import { renewedCredential } from "./credential.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { escapeControls } from "./format.ts";
 import { listenForInterrupt } from "./interrupt.ts";
@@ -61,7 +60,7 @@ export async function consume(call: Invocation): Promise<number> {
   const told = new Interruptions(call, (fault) => leaving.abort(unreachable(base, fault.cause)));
   const { signal } = leaving;
   const client = connect(urls, {
-    token: renewedCredential(call.options, call.terminal.env),
+    token: call.options.token,
     fetch: call.options.fetch,
     signal,
     // Without a wait: another node is asked.

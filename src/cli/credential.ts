@@ -21,27 +21,22 @@ export function credentialOf(options: Options, env: Terminal["env"]): string | u
   return (folder && readOrNull(join(folder, "rivulet-token"))?.trim()) || localKeyOf(options);
 }
 
-/** Whether it is a local.key, which only the node that wrote it takes. */
-export const isLocalKey = (token = ""): boolean => keyIdOf(token) === "local";
-
-/** With the local.key of now, if they have one: its node writes another at each start. */
-export function withNewLocalKey<T extends Options & { readonly token?: string | undefined }>(
-  options: T,
-  env: Terminal["env"],
-): T {
-  if (!isLocalKey(options.token)) return options;
-  return { ...options, token: credentialOf(options, env) || options.token };
-}
-
-/** For a command that outlasts a restart of its node. A door opens before the folder names it: until then nothing is sent. */
-export function renewedCredential(options: Options, env: Terminal["env"]) {
-  if (!isLocalKey(options.token)) return options.token;
+/** credentialOf(), where a local.key is read again once it is refused: its node writes another at each start. */
+export function renewedCredential(options: Options, env: Terminal["env"]): Options["token"] {
+  const first = credentialOf(options, env);
+  if (first === undefined || keyIdOf(first) !== "local") return first;
   const isOfFolder = holdsFolder(options);
-  return (): string => {
+  let key = first;
+  return (refused) => {
+    if (refused !== key) return key;
+    // A door opens before the folder names it.
     if (isOfFolder && !holdsFolder(options)) throw new Error(`no node of ${options.data} is there`);
-    return withNewLocalKey(options, env).token!;
+    return (key = credentialOf(options, env) || key);
   };
 }
+
+/** Whether it is a local.key, which only the node that wrote it takes. */
+export const isLocalKey = (token: Options["token"]) => typeof token === "function";
 
 function localKeyOf(options: Options): string | undefined {
   return holdsFolder(options) ? readHint(localKeyFile(options.data))?.trim() : undefined;

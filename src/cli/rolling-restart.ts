@@ -16,7 +16,6 @@ import {
   type NodeRow,
 } from "./cluster-answers.ts";
 import type { Invocation } from "./commands.ts";
-import { isLocalKey, withNewLocalKey } from "./credential.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { commandFor, runInShell } from "./node-command.ts";
 
@@ -30,13 +29,13 @@ const steadyLooks = 6;
 
 export class RollingRestart {
   readonly #call: Invocation;
-  #client: ClusterClient;
+  readonly #client: ClusterClient;
   /** Node ids that are neither restarted nor waited for. */
   readonly #without: readonly number[];
 
   constructor(call: Invocation) {
     this.#call = call;
-    this.#client = clientOf(call);
+    this.#client = new ClusterClient(call.options, { world: systemWorld, patienceMs: answerMsMax });
     this.#without = call.options.without.map(nodeIdOf);
   }
 
@@ -127,7 +126,6 @@ export class RollingRestart {
 
   /** The first reason why no node may be stopped now; null: there is none. */
   async #trouble(): Promise<string | null> {
-    if (isLocalKey(this.#call.options.token)) this.#client = clientOf(this.#call);
     const { nodes, controller } = await this.#client.cluster("leaders");
     const down = nodes.find((node) => node.state === "down" && this.#counts(node));
     if (down !== undefined) return `node ${down.nodeId} is down`;
@@ -174,11 +172,6 @@ export class RollingRestart {
       toldAt = now;
     }
   }
-}
-
-function clientOf({ options, terminal }: Invocation): ClusterClient {
-  const target = withNewLocalKey(options, terminal.env);
-  return new ClusterClient(target, { world: systemWorld, patienceMs: answerMsMax });
 }
 
 const programOf = ({ version, levels }: NodeRow): string =>

@@ -14,7 +14,7 @@ import { authorityFile } from "../node/data-folder.ts";
 import type { Options } from "../options/table.ts";
 import { systemWorld, within } from "../world.ts";
 import type { Invocation } from "./commands.ts";
-import { credentialOf, holdsFolder, urlOfFolder } from "./credential.ts";
+import { holdsFolder, renewedCredential, urlOfFolder } from "./credential.ts";
 import { Failure } from "./failure.ts";
 
 const probeMsMax = 2_000;
@@ -35,7 +35,7 @@ export async function withTarget({ options, origins, terminal }: Invocation): Pr
   const own = (origins.has("url") && !isChosen) || !isBelieved ? "" : found;
   const isMeant = own.startsWith("https:") || (own !== "" && origins.has("data"));
   const aimed = isMeant ? { ...options, url: own } : options;
-  const token = credentialOf(aimed, terminal.env);
+  const token = renewedCredential(aimed, terminal.env);
   const beside = authorityFile(options.data);
   const ca = options.ca ?? (isBelieved && holdsFolder(aimed) && existsSync(beside) ? beside : null);
   if (ca === null) return await answeringFirst({ ...aimed, token });

@@ -30,7 +30,7 @@ export async function watch({ options, terminal }: Invocation): Promise<number> 
   await watcher.begin();
   if (isLocalKey(options.token) && watcher.model.nodes.size > 1)
     terminal.say(
-      "local.key works at this node only, until it restarts. To ask every node, set RIVULET_TOKEN to an API key.",
+      "local.key works at this node only. To ask every node, set RIVULET_TOKEN to an API key.",
     );
   const show = terminal.screen() === null ? new Lines(terminal, options.json) : new Table(terminal);
   try {

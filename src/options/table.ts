@@ -389,8 +389,8 @@ type ChoiceOf<O extends Option> = O extends { choices: readonly (infer Choice)[]
 
 /** The values of all options; those that a command does not take have their defaults. */
 export type Options = { readonly [Name in OptionName]: ValueOf<(typeof optionTable)[Name]> } & {
-  /** What commands send as Bearer. It has no flag (cli/credential.ts). */
-  readonly token?: string;
+  /** What commands send as Bearer. It has no flag (cli/credential.ts). A function gives a local.key. */
+  readonly token?: string | ((refused?: string) => string);
   /** What commands send by, where an authority is trusted (cli/target.ts). */
   readonly fetch?: (url: string, init: RequestInit) => Promise<Response>;
 };

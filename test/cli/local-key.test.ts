@@ -60,3 +60,16 @@ test("so does a consumer", async () => {
   await node.site.write("t", ["k=after"]);
   expect(await ran).toMatchObject({ code: 0, out: "before\nafter\n" });
 });
+
+test("so does a producer, whose requests go the way of all other commands'", async () => {
+  using data = newFolder();
+  await using node = await startOn(data.path);
+  await node.site.create("t");
+  async function* input() {
+    await node.restart();
+    yield Buffer.from("after\n");
+  }
+  const { code, err } = await runLine(`produce t --data ${data.path}`, { input: input() });
+  expect(code, err).toBe(0);
+  expect(await node.site.read("t")).toHaveLength(1);
+});
