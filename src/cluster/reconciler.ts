@@ -19,7 +19,14 @@ import { flushMsMax } from "../consensus/liveness/node-health.ts";
 import type { Replica, ReplicaHost } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
 import { sleep, type World, type Timer } from "../world.ts";
-import { isGone, logIdOf, movesIn, partitionOf, placeOf } from "./initial-members.ts";
+import {
+  initialMembersOf,
+  isGone,
+  logIdOf,
+  movesIn,
+  partitionOf,
+  placeOf,
+} from "./initial-members.ts";
 import type { Change, TopicChange } from "./cluster-state.ts";
 import type { Assignment, Command } from "./commands.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
@@ -113,6 +120,8 @@ export class Reconciler {
   readonly #leaderless = new WeakMap<Reassignment, number>();
   /** Logs whose replica here has damaged rows: opened once, to see whether it takes part. */
   readonly #suspects = new Set<string>();
+  /** Logs whose gone replica could not be deleted yet, and keeps its successor from beginning: the log may need that one's vote. */
+  readonly #blocked = new Set<string>();
   /** Replicas to be replaced, here and on other nodes, by log id. */
   readonly #damaged = new Map<string, readonly ReplicaIdentity[]>();
   /** When nodes were seen to be removed, monotonic ms. */
@@ -272,10 +281,7 @@ export class Reconciler {
     try {
       await this.#replaceFound(logId);
       if (this.#suspects.delete(logId)) await logs.wake(logId);
-      if (this.#isGone(logId)) {
-        await logs.remove(logId);
-        if (!this.#isGone(logId)) this.#counters.replicasRemoved += 1;
-      }
+      if (this.#isGone(logId)) await this.#remove(logId);
       const replica = logId === controllerLogId ? controller.replica : host.replica(logId);
       if (replica?.damaged === true) await this.replaceDamaged(logId, replica.identity);
       if (replica?.ready === true) await this.#lead(replica);
@@ -289,6 +295,13 @@ export class Reconciler {
     const found = this.#damaged.get(logId) ?? [];
     this.#damaged.delete(logId);
     for (const replica of found) await this.replaceDamaged(logId, replica);
+  }
+
+  async #remove(logId: string): Promise<void> {
+    const { controller, logs, nodeId } = this.#parts;
+    await logs.remove(logId);
+    if (!this.#isGone(logId)) this.#counters.replicasRemoved += 1;
+    else if (initialMembersOf(controller.state, logId, nodeId) !== null) this.#blocked.add(logId);
   }
 
   #isGone(logId: string): boolean {
@@ -518,9 +531,13 @@ export class Reconciler {
     const { controller, world } = this.#parts;
     const moving = controller.state.unsettled > 0;
     if (moving) this.#lookAtUnsettled();
+    for (const logId of this.#blocked)
+      if (this.#isGone(logId)) this.#look(logId);
+      else this.#blocked.delete(logId);
     if (controller.leads) this.#look(controllerLogId);
     this.#leaderships.tick();
-    this.#tick = world.setTimer(moving ? tickMs.moving : tickMs.atRest, () => this.#onTick());
+    const pauseMs = moving || this.#blocked.size > 0 ? tickMs.moving : tickMs.atRest;
+    this.#tick = world.setTimer(pauseMs, () => this.#onTick());
   }
 
   /** A leader knows of members that have lost what they had acknowledged, and a replica may find itself damaged while

@@ -73,6 +73,23 @@ describe("a replica that was moved away while its node was down", () => {
     expect(holder.host.stored(logId)).toMatchObject({ nextOffset: 2 });
   });
 
+  test("makes way soon after a split has healed, where its successor is one of two voters", async () => {
+    const { cluster, logId, moveTo, start } = await written([4, 5]);
+    const restored = cluster.node(5);
+    const [restore, former] = [backUp(restored), restored.host.incarnationOf(logId)];
+    for (const other of [3, 5]) {
+      await moveTo([4, other]);
+      await cluster.world.run(5_000);
+    }
+    restore();
+    cluster.network.cut(4, 5);
+    await start(restored);
+    await cluster.world.run(16_000);
+    expect(restored.host.incarnationOf(logId)).toBe(former);
+    cluster.network.heal();
+    must(await cluster.until(cluster.append(1, "t", ["b"], { timeoutMs: 5_000 })));
+  });
+
   test("stays until the others answer", async () => {
     const { cluster, logId, moveTo, start, holder } = await goneOnWithout("bcd");
     await moveTo([4]);

@@ -27,6 +27,13 @@ export const restoreMutants: readonly Mutant[] = [
     test,
   },
   {
+    id: "last holder: a successor waits for the seldom look at replicas that have left",
+    file: "src/cluster/reconciler.ts",
+    find: "this.#blocked.add(logId);",
+    replace: "return;",
+    test,
+  },
+  {
     id: "last holder: entries that the others have deleted count as lost",
     file: "src/cluster/departures.ts",
     find: " && isComparable",
