@@ -12,6 +12,7 @@
 
 import { joinBytes } from "../bytes/join.ts";
 import { Fault, faultOf, granted, isDamaged } from "../errors.ts";
+import { entryAt } from "../journal/entry-at.ts";
 import type { Journal, LogStart } from "../journal/journal.ts";
 import type { Levels } from "../levels.ts";
 import type { Keep, Partition } from "../partition/partition.ts";
@@ -325,8 +326,9 @@ export class PartitionTiering {
       const read = await this.#partition.fetch({ offset, maxBytes: 1, isolation: "uncommitted" });
       if (read.ok) {
         const now = this.#parts.host.clock.now();
-        const ageMs = read.batches.length === 0 ? 0 : now - maxTimestampAt(read.batches[0], 0);
+        const timestamp = read.batches.length === 0 ? now : maxTimestampAt(read.batches[0], 0);
         read.release();
+        const ageMs = now - (timestamp >= 0 ? timestamp : await this.#appendedAt(offset));
         behind = { offset, isOld: Math.abs(ageMs) > now - (timestampMin ?? -Infinity) };
       } else {
         [damaged, next] = [offset, Number(read.members?.["nextOffset"])];
@@ -335,6 +337,14 @@ export class PartitionTiering {
       offset = Math.min(next, 2 * damaged + 1 - first, Math.ceil((damaged + behind.offset) / 2));
     }
     return behind.offset > first ? behind : null;
+  }
+
+  /** For a batch without a timestamp, as a recovery's jump is; ms. */
+  async #appendedAt(offset: number): Promise<number> {
+    this.#checkTerm();
+    const { index } = await this.#partition.localStartAt(offset);
+    this.#checkTerm();
+    return (await entryAt(this.#parts.journal, this.#partition.replica.number, index))!.time;
   }
 
   /** Its placeholder gets the time of the record behind it: every search for a time up to the eviction would fail there. */

@@ -3,16 +3,21 @@
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { entryKinds } from "../../src/journal/journal.ts";
 import { Partition } from "../../src/partition/partition.ts";
+import { batchOf } from "../broker/batches.ts";
 import { place, TieredSite } from "./tiered-site.ts";
 
 setDefaultTimeout(120_000);
 
 /** Eight batches of two records, written a moment ago, of which those are damaged. Tiering begins then. */
-function damaged(batches: readonly number[], configs: Record<string, string> = {}): TieredSite {
+function damaged(
+  batches: readonly number[],
+  configs: Record<string, string> = {},
+  write = (site: TieredSite, timestamp: number) => site.write(site.broker, timestamp),
+): TieredSite {
   const site = new TieredSite(1, 1, { ...configs, "remote.storage.enable": "false" });
   const [machine] = site.machines;
   const now = Math.floor(site.broker.internals.host.clock.now());
-  for (let i = 0; i < 8; i++) site.await(site.write(site.broker, now + 2 * i));
+  for (let i = 0; i < 8; i++) site.await(write(site, now + 2 * i));
   machine.kill();
   const heads = machine.store.flushes().flatMap((flush) => flush.heads);
   const data = heads.filter(({ log, kind }) => log === 1 && kind === entryKinds.data);
@@ -89,4 +94,15 @@ test("without a local retention it stays for retention.ms, and then uploads and 
   expect(site.offset("earliest")).toBeGreaterThan(5);
   site.deleted.asked = 16;
   site.readAll();
+});
+
+test("it stays as long before a batch without a timestamp, and no longer", () => {
+  const configs = { "local.retention.bytes": "-2", "local.retention.ms": "20000" };
+  using site = damaged([0], configs, async ({ broker }) => {
+    const appends = [{ ...place, batch: batchOf({ value: "a", timestamp: -1 }) }];
+    await broker.records.produce({ acks: "all", timeoutMs: 3_000, trusted: false, appends });
+  });
+  site.run(15_000);
+  expect(site.offset("earliestLocal")).toBe(0);
+  site.untilEvicted();
 });
