@@ -4,7 +4,7 @@
 //
 // Promise: never taken from a flag, which other users can see; local.key goes to no node but the one that wrote it.
 
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { readHint } from "../file-presence.ts";
 import { readOrNull } from "../node/data-folder.ts";
 import { localKeyFile } from "../node/local-key.ts";
@@ -25,12 +25,13 @@ export function credentialOf(options: Options, env: Terminal["env"]): string | u
 export function renewedCredential(options: Options, env: Terminal["env"]): Options["token"] {
   const first = credentialOf(options, env);
   if (first === undefined || keyIdOf(first) !== "local") return first;
-  const isOfFolder = holdsFolder(options);
+  const folder = options.tokenFile === null ? options.data : dirname(options.tokenFile);
+  const home = originOf(urlOfFolder(folder));
   let key = first;
   return (refused) => {
     if (refused !== key) return key;
-    // A door opens before the folder names it.
-    if (isOfFolder && !holdsFolder(options)) throw new Error(`no node of ${options.data} is there`);
+    // Thrown, so that it is tried again: the node may have moved, but a door also opens before the folder names it.
+    if (originOf(urlOfFolder(folder)) !== home) throw new Error(`no node of ${folder} is there`);
     return (key = credentialOf(options, env) || key);
   };
 }

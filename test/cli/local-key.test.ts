@@ -13,9 +13,9 @@ async function startOn(dir: string) {
     startSite({ storage: { dir }, http: { host: "127.0.0.1", port, loopback: true } });
   const node = {
     site: await start(0),
-    async restart() {
+    async restart(port?: number) {
       await node.site.stop();
-      node.site = await start(node.site.node.port);
+      node.site = await start(port ?? node.site.node.port);
     },
     [Symbol.asyncDispose]: () => node.site.stop(),
   };
@@ -73,3 +73,29 @@ test("so does a producer, whose requests go the way of all other commands'", asy
   expect(code, err).toBe(0);
   expect(await node.site.read("t")).toHaveLength(1);
 });
+
+test.each(["--data DIR", "--url URL --token-file DIR/local.key"])(
+  "with %s, who has taken the port of a node that has moved does not get its new key",
+  async (flags) => {
+    using data = newFolder();
+    await using node = await startOn(data.path);
+    await node.site.create("t");
+    const { port, url } = node.site.node;
+    const heard: (string | null)[] = [];
+    const refuse = ({ headers }: Request) => {
+      heard.push(headers.get("authorization"));
+      return new Response(null, { status: 401 });
+    };
+    await using cleanup = new AsyncDisposableStack();
+    async function* input() {
+      await node.restart(0);
+      cleanup.use(Bun.serve({ hostname: "127.0.0.1", port, fetch: refuse }));
+      yield Buffer.from("after\n");
+    }
+    const line = `produce t ${flags.replace("URL", url).replace("DIR", data.path)}`;
+    const { code } = await runLine(line, { input: input() });
+    expect(code).toBe(1);
+    expect(heard).not.toBeEmpty();
+    expect(heard).not.toContain(`Bearer ${node.site.node.security.localKey}`);
+  },
+);
