@@ -28,7 +28,9 @@ const table = {
   "add.fields.prefix": text({ default: "__", doc: "Before their names." }),
   "add.headers": list({ doc: `Members of the event that become headers, ${pairs}.` }),
   "add.headers.prefix": text({ default: "__", doc: "Before their names." }),
-  "route.by.field": text({ doc: "A field of the row whose value becomes the topic." }),
+  "route.by.field": text({
+    doc: "A field of the row whose value becomes the topic, unless it is null or blank.",
+  }),
   ...defaultsSetting,
 };
 type Settings = ConfigOf<typeof table>;
@@ -68,8 +70,9 @@ export const extractNewRecordState = define(table, (settings) => {
     const schema = rowSchemaOf(record.valueSchema);
     const row = given ? { ...membersOf({ schema, value: given }, defaults) } : {};
     const route = settings["route.by.field"];
-    const topic = route === null ? null : (memberOf(row, route) as string | number | null);
-    const routed = { ...withHeaders(record, headers), topic: String(topic ?? record.topic) };
+    const place = route === null ? null : (memberOf(row, route) as string | number | null);
+    const topic = place === null || String(place).trim() === "" ? record.topic : String(place);
+    const routed = { ...withHeaders(record, headers), topic };
     if (isDelete && deletes === "null") return { ...routed, value: null, valueSchema: undefined };
     if (deletes === "rewrite") row["__deleted"] = String(isDelete);
     for (const { name, path } of fields) setMember(row, name, valueAt(event, path));

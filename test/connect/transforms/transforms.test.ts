@@ -115,6 +115,25 @@ test("a change event without a schema is unwrapped too", () => {
 });
 
 test.each([
+  ["eu", "eu"],
+  ["", "t"],
+  [" ", "t"],
+  [null, "t"],
+])("route.by.field sends a row with %j to %s, as Debezium does", (place, topic) => {
+  const chain = chainOf({
+    transforms: "t",
+    "transforms.t.type": "ExtractNewRecordState",
+    "transforms.t.route.by.field": "place",
+  });
+  const row = { id: 1, place };
+  expect(chain.apply({ topic: "t", value: { after: row, source: {}, op: "c" } })?.topic).toBe(
+    topic,
+  );
+  const deleted = { before: row, after: null, source: {}, op: "d" };
+  expect(chain.apply({ topic: "t", value: deleted })?.topic).toBe(topic);
+});
+
+test.each([
   [
     "'year'=YYYY/'month'=MM/'day'=dd/'hour'=HH",
     "Europe/Berlin",
