@@ -18,6 +18,9 @@ import type { Queries, SegmentFiles, SegmentReader, SegmentWriter } from "./segm
 import { openSqlite, readTries, type Connection } from "./sqlite.ts";
 
 const suffix = ".db";
+/** As segmentName() makes them. The next job's number comes from the last name: after `catalogue.db` it was NaN, and each
+ *  job wrote over the one before. */
+const segmentFile = /^\d{10}-\d+\.db$/;
 /** Handles that one thread keeps open; the least recently used one goes. */
 const handlesMax = 64;
 /** A probe reads the whole file, so it counts for so long. */
@@ -40,7 +43,7 @@ export class LibsqlFiles implements SegmentFiles {
   }
 
   list(): string[] {
-    const files = fs.readdirSync(this.#dir).filter((file) => file.endsWith(suffix));
+    const files = fs.readdirSync(this.#dir).filter((file) => segmentFile.test(file));
     return files.map((file) => file.slice(0, -suffix.length)).sort();
   }
 

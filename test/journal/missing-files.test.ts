@@ -1,4 +1,4 @@
-// Files and folders that are taken away under a running journal.
+// Files and folders that are taken away under a running journal, or put there by somebody else.
 
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -93,6 +93,29 @@ test("a file is not gone while its folder is out of sight", async () => {
   expect(() => segments.open("a")).toThrow(Unreadable);
   expect(await read()).toMatchObject({ code: "storage_failed" });
 }, 30_000);
+
+// `sqlite3 catalogue.db` in the wrong folder makes the first one.
+test.each(["catalogue.db", "0000000001-0 copy.db", "._0000000001-0.db"])(
+  "%s among the segments costs no record, and stays",
+  async (name) => {
+    await using bench = new FolderJournal({ fileRowsMax: 20 });
+    await bench.open();
+    const replica = bench.create("a/0");
+    const appendAndSeal = async (): Promise<void> => {
+      const before = bench.journal.metrics()["files_sealed"];
+      await bench.append(replica, { count: 40 });
+      await until(() => bench.journal.metrics()["files_sealed"] > before);
+    };
+    await appendAndSeal();
+    writeFileSync(join(bench.dir, "segments", name), "");
+    await bench.restart();
+    for (let round = 0; round < 3; round++) await appendAndSeal();
+    await bench.restart();
+    expect(await bench.read(replica, 1)).toEqual(Array.from({ length: 160 }, (_, i) => i + 1));
+    expect(readdirSync(join(bench.dir, "segments"))).toContain(name);
+  },
+  30_000,
+);
 
 test.each([
   ["one that waits to be sealed", 1],
