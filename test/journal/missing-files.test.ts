@@ -94,6 +94,20 @@ test("a file is not gone while its folder is out of sight", async () => {
   expect(await read()).toMatchObject({ code: "storage_failed" });
 }, 30_000);
 
+test("a reader that begins while the segments' folder is out of sight finds no damage", async () => {
+  await using bench = new FolderJournal({ fileRowsMax: 20 });
+  const journal = await bench.open();
+  const replica = bench.create("a/0");
+  await bench.append(replica, { count: 40 });
+  await bench.sealed();
+  const folder = join(bench.dir, "segments");
+  renameSync(folder, `${folder}.away`);
+  expect(await bench.read(replica, 1)).toEqual(["storage_failed"]);
+  renameSync(`${folder}.away`, folder);
+  expect(await bench.read(replica, 1)).toHaveLength(40);
+  expect(journal.state(replica).damage).toEqual([]);
+}, 30_000);
+
 // `sqlite3 catalogue.db` in the wrong folder makes the first one.
 test.each(["catalogue.db", "0000000001-0 copy.db", "._0000000001-0.db"])(
   "%s among the segments costs no record, and stays",
