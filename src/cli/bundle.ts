@@ -8,7 +8,7 @@ import { version } from "../version.ts";
 import { systemWorld } from "../world.ts";
 import type { Target } from "./client.ts";
 import type { Invocation } from "./commands.ts";
-import { isLocalKey } from "./credential.ts";
+import { textOf } from "./credential.ts";
 import { examine } from "./doctor.ts";
 import { askAt, askCluster, targetOf } from "./node-visits.ts";
 
@@ -31,7 +31,7 @@ export async function bundle({ options, terminal }: Invocation): Promise<number>
     ...visits,
   ]);
   const made = { at: new Date(systemWorld.now()).toISOString(), version, doctor, ...shared, nodes };
-  const secrets = [isLocalKey(options.token) ? options.token() : (options.token ?? "")];
+  const secrets = [textOf(options.token)];
   const cleaned = (_: string, value: unknown): unknown =>
     typeof value === "string" ? withoutSecrets(value, secrets) : value;
   await terminal.out(`${JSON.stringify(made, cleaned, 2)}\n`);

@@ -24,7 +24,7 @@ export function credentialOf(options: Options, env: Terminal["env"]): string | u
 /** credentialOf(), where a local.key is read again once it is refused: its node writes another at each start. */
 export function renewedCredential(options: Options, env: Terminal["env"]): Options["token"] {
   const first = credentialOf(options, env);
-  if (first === undefined || keyIdOf(first) !== "local") return first;
+  if (first === undefined || !isLocalKey(first)) return first;
   const folder = options.tokenFile === null ? options.data : dirname(options.tokenFile);
   const home = originOf(urlOfFolder(folder));
   let key = first;
@@ -36,8 +36,12 @@ export function renewedCredential(options: Options, env: Terminal["env"]): Optio
   };
 }
 
+/** What is sent now; "": nothing. */
+export const textOf = (token: Options["token"] = ""): string =>
+  typeof token === "string" ? token : token();
+
 /** Whether it is a local.key, which only the node that wrote it takes. */
-export const isLocalKey = (token: Options["token"]) => typeof token === "function";
+export const isLocalKey = (token: Options["token"]): boolean => keyIdOf(textOf(token)) === "local";
 
 function localKeyOf(options: Options): string | undefined {
   return holdsFolder(options) ? readHint(localKeyFile(options.data))?.trim() : undefined;
