@@ -159,7 +159,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     "edge/contract",
     ".",
   ],
-  "src/dataflow": ["src/journal", "."],
+  "src/dataflow": ["src/journal", "src/bytes", "."],
   "src/sockets": ["."],
   "src/tls": ["src/cluster", "src/transport", "src/sockets", "edge/client", "."],
   "src/schema": ["src/bytes", "."],
