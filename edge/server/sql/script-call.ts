@@ -30,20 +30,19 @@ const treeBytesPerChar = 16;
 export class ScriptCall {
   readonly call: RouteContext;
   readonly #ending = new AbortController();
-  /** Aborted: what runs ends. */
-  readonly #signal: AbortSignal;
+  /** Aborted: what runs ends. Made by the first parts(). */
+  #signal: AbortSignal | undefined;
   #script: Script | undefined;
 
   constructor(call: RouteContext) {
-    const { context, services } = call;
     this.call = call;
-    this.#signal = AbortSignal.any([this.#ending.signal, context.request.signal, services.closing]);
   }
 
   async parts(): Promise<ScriptParts> {
     const { call } = this;
-    const { broker, world } = call.services;
+    const { broker, world, closing } = call.services;
     const { principal, narrowed, host, subject } = call.caller;
+    this.#signal ??= AbortSignal.any([this.#ending.signal, call.context.request.signal, closing]);
     return {
       broker,
       world,
@@ -131,7 +130,7 @@ export class ScriptCall {
         throw givenUp();
     } catch (thrown) {
       // A pull query throws the signal's reason.
-      throw thrown === this.#signal.reason ? givenUp() : thrown;
+      throw this.#signal?.aborted === true && thrown === this.#signal.reason ? givenUp() : thrown;
     } finally {
       stop();
       check({ isCutShort: this.#script?.isOver !== true });
