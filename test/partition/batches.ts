@@ -6,6 +6,7 @@ import type { BatchProducer } from "../../src/records/batch-builder.ts";
 import { batchBytes, buildBatch } from "../../src/records/batch-builder.ts";
 import { openRecords } from "../../src/records/record-iterator.ts";
 
+/** Lives as long as the process. A simulation brings its own: a node that crashes releases nothing. */
 export const slabs: SlabPool = createSlabPool();
 
 export interface BatchOf {

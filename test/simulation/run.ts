@@ -29,6 +29,8 @@ for (let seed = first; seed < first + count; seed += 1) {
   sum.crashes += result.crashes;
   sum.faults += result.faults;
   if (count === 1) console.log(result);
+  // libSQL frees its databases in finalizers, which run only when the event loop turns.
+  await new Promise((resolve) => setImmediate(resolve));
 }
 const minutes = (systemWorld.monotonic() - started) / 60_000;
 const hours = sum.virtualMs / 3_600_000;

@@ -3,6 +3,7 @@
 // Promise: every value is written by one client and never by two, so that the checker knows whose it is; a client
 // retries only what is safe to retry (a key, a sequence). Left to others: what must hold (history.ts).
 
+import { createSlabPool } from "../../src/bytes/slab-pool.ts";
 import type { AppendOutcome, AppendRequest, Conditions } from "../../src/partition/append.ts";
 import type { Partition } from "../../src/partition/partition.ts";
 import { batchOf } from "../partition/batches.ts";
@@ -41,6 +42,7 @@ export const retentionBytes = 200_000;
 export class Client {
   readonly #parts: ClientParts;
   readonly #id: number;
+  readonly #slabs = createSlabPool();
   #next = 0;
   /** Per partition: the sequence of the oldest batch that is not known to be written, and those batches. */
   readonly #sequences: number[];
@@ -200,7 +202,10 @@ export class Client {
     const { world, histories, trace } = this.#parts;
     const partition = this.#parts.partition(group);
     if (partition === null) return null;
-    const batch = batchOf({ values, timestamp: world.now(), ...(producer && { producer }) });
+    const batch = batchOf(
+      { values, timestamp: world.now(), ...(producer && { producer }) },
+      this.#slabs,
+    );
     histories[group].sent(values, batch.bytes.length);
     const outcome = await this.#parts.alive(partition.append({ batch, acks: "all", ...request }));
     batch.release();

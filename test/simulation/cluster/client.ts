@@ -4,6 +4,7 @@
 // waits for each answer as long as its patience lasts, as a door would: then nobody knows. Left to others: what must
 // hold (history.ts), when the clients rest (cluster.ts).
 
+import { createSlabPool } from "../../../src/bytes/slab-pool.ts";
 import type { AppendOutcome, AppendRequest } from "../../../src/partition/append.ts";
 import { batchOf } from "../../partition/batches.ts";
 import type { History, Read } from "../history.ts";
@@ -56,6 +57,7 @@ interface Unsettled {
 export class Client {
   readonly #parts: ClientParts;
   readonly #id: number;
+  readonly #slabs = createSlabPool();
   #next = 0;
   /** Per group: the node that is asked first. */
   readonly #leaders: number[];
@@ -261,7 +263,7 @@ export class Client {
     }
     const name = values[0].slice(0, 12);
     const timestamp = Math.floor(this.#parts.time.wall);
-    const batch = batchOf({ values, timestamp, ...(producer && { producer }) });
+    const batch = batchOf({ values, timestamp, ...(producer && { producer }) }, this.#slabs);
     history.sent(values, batch.bytes.length);
     const outcome = await this.#answer(node, partition.append({ batch, ...request }));
     if (outcome === null) {

@@ -4,11 +4,11 @@
 // cleaned down to exactly these. Tombstones last a moment and files are tiny, so that whoever was away needs a copy of
 // many pages. Left to others: what must hold (compaction/model.ts).
 
+import { createSlabPool } from "../../../src/bytes/slab-pool.ts";
 import { Fault } from "../../../src/errors.ts";
 import type { Partition } from "../../../src/partition/partition.ts";
 import { eagerPolicy, keyedBatch, type Pair } from "../../compaction/keyed-log.ts";
 import { CompactionModel, recordsOf, type ModelRecord } from "../../compaction/model.ts";
-import { slabs } from "../../partition/batches.ts";
 import type { Stream } from "../../world/random.ts";
 import type { VirtualTime } from "../../world/virtual-time.ts";
 import { GroupInvariants } from "./group-invariants.ts";
@@ -27,6 +27,7 @@ export class Table {
   readonly logId = "table/0";
   readonly model = new CompactionModel();
   readonly #parts: TableParts;
+  readonly #slabs = createSlabPool();
   readonly #cleaning = new Set<Partition>();
   #isHealed = false;
   #deletedBefore = 0;
@@ -93,7 +94,7 @@ export class Table {
       random.chance(0.3) ? null : `v${random.below(1e6)}`,
     ]);
     const bytes = keyedBatch(pairs, { timestamp: Math.floor(time.wall) });
-    const batch = slabs.allocate(bytes.length);
+    const batch = this.#slabs.allocate(bytes.length);
     batch.bytes.set(bytes);
     await partition.append({ batch, acks: "all" });
     batch.release();
