@@ -1,6 +1,7 @@
 // The Worker that makes, merges and deletes segments (segment-keeper.ts), a step at a time, so that a merge can stop for a
 // flat file that waits.
 
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { openCatalogue } from "./catalogue.ts";
 import { openFlatFile } from "./flat-file.ts";
@@ -9,12 +10,13 @@ import { LibsqlFiles } from "./segment-folder.ts";
 import { SegmentKeeper } from "./segment-keeper.ts";
 import { serveVerbs } from "./worker-port.ts";
 
-serveVerbs(
-  (dir: string) =>
-    new SegmentKeeper({
-      files: new LibsqlFiles(join(dir, "segments")),
-      catalogue: openCatalogue(join(dir, "catalogue.db")),
-      openFlat: (name) => openFlatFile(join(dir, name)),
-      onSeal: (name) => markSealed(join(dir, "segments"), name),
-    }),
-);
+serveVerbs(({ dir, mayMakeFolder }: { dir: string; mayMakeFolder: boolean }) => {
+  const folder = join(dir, "segments");
+  if (mayMakeFolder) mkdirSync(folder, { recursive: true });
+  return new SegmentKeeper({
+    files: new LibsqlFiles(folder),
+    catalogue: openCatalogue(join(dir, "catalogue.db")),
+    openFlat: (name) => openFlatFile(join(dir, name)),
+    onSeal: (name) => markSealed(folder, name),
+  });
+});

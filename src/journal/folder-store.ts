@@ -13,6 +13,6 @@ export function folderStore(options: FileDiskOptions): Store {
 /** DIR/segments/0000000123-0.db and DIR/catalogue.db, each thread a Worker. */
 export const folderSegments = (dir: string): Segments =>
   new SegmentStore({
-    keeper: () => new WorkerPort("compactor-worker", dir),
+    keeper: (rights) => new WorkerPort("compactor-worker", { dir, ...rights }),
     reader: () => new WorkerPort("segment-reader-worker", dir),
   });

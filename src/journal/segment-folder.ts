@@ -36,10 +36,10 @@ export class LibsqlFiles implements SegmentFiles {
   /** Of files in which a read has failed. */
   readonly #probes = new Map<string, SectorProbe>();
 
+  /** Does not make the folder: beside one that is out of sight for a while, every segment would count as lost. */
   constructor(dir: string, world: World = systemWorld) {
     this.#world = world;
     this.#dir = dir;
-    fs.mkdirSync(dir, { recursive: true });
   }
 
   list(): string[] {

@@ -1,6 +1,5 @@
 // A reader of segments: one Worker of a few, that answers questions to sealed data (segment-reading.ts).
 
-import { statSync } from "node:fs";
 import { join } from "node:path";
 import { serveVerbs, Transferred } from "./worker-port.ts";
 import { readCatalogue } from "./catalogue.ts";
@@ -10,11 +9,8 @@ import { SegmentReading, type BlockPage } from "./segment-reading.ts";
 import type { SegmentRead } from "./segments.ts";
 
 serveVerbs((dir: string) => {
-  const folder = join(dir, "segments");
-  // Throws while it is out of sight. LibsqlFiles would make an empty one, and every segment would count as lost.
-  statSync(folder);
   const catalogue = readCatalogue(join(dir, "catalogue.db"));
-  const reading = new SegmentReading(new LibsqlFiles(folder), catalogue);
+  const reading = new SegmentReading(new LibsqlFiles(join(dir, "segments")), catalogue);
   const pages = new ReadAhead({
     read: reading.read.bind(reading),
     version: () => catalogue.version(),

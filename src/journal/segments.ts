@@ -34,7 +34,7 @@ export interface LogName {
 
 /** Each call starts a thread over the same files. */
 export interface SegmentThreads {
-  keeper(): Port<SegmentKeeper>;
+  keeper(rights: { readonly mayMakeFolder: boolean }): Port<SegmentKeeper>;
   reader(): Port<SegmentReading>;
 }
 
@@ -51,6 +51,8 @@ export class SegmentStore {
   #readers: Port<SegmentReading>[] = [];
   #opened: Promise<unknown> = Promise.resolve();
   #closed = false;
+  /** From then on a folder that is not there is out of sight, and no other may take its place. */
+  #hasSeenFolder = false;
   /** Until the next open(). */
   #catalogueFault: Fault | null = null;
   #onCatalogueFault: ((fault: Fault) => void) | undefined;
@@ -83,6 +85,7 @@ export class SegmentStore {
     const found = this.#keeper.call("open", logs);
     this.#opened = found;
     await found;
+    this.#hasSeenFolder = true;
     await this.#removeDead();
     return found;
   }
@@ -184,7 +187,8 @@ export class SegmentStore {
 
   get #keeper(): Port<SegmentKeeper> {
     this.#checkOpen();
-    return (this.#started ??= this.#watched(this.#threads.keeper()));
+    const mayMakeFolder = !this.#hasSeenFolder;
+    return (this.#started ??= this.#watched(this.#threads.keeper({ mayMakeFolder })));
   }
 
   /** A reader that is idle, a new one while there may be more, else the least busy one. */

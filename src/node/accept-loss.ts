@@ -5,7 +5,7 @@
 // Promise: a single node's journal that can be opened is left as it is, unless a run has found a state lost in it
 // (journal/state-copies.ts), and so are the learners of a voter that can start with them; where each partition's records end is written to the log.
 
-import { readFileSync, rmSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Broker } from "../broker/broker.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
@@ -256,6 +256,7 @@ async function salvageLogs(
   const folder = journalFolder(dir);
   const isKept = (logId: string): boolean => parts.only?.emptied?.has(logId) !== true;
   const partitionOf = (logId: string) => (places.has(logId) ? nameOf(places.get(logId)!) : logId);
+  mkdirSync(join(folder, "segments"), { recursive: true });
   const ends = await salvage({
     world,
     disk,

@@ -2,7 +2,7 @@
 // cuts where it would have, no reader is misled, and the running node makes it again.
 
 import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Fault } from "../../src/errors.ts";
@@ -30,6 +30,7 @@ function openKeeper(path: string) {
     flatFile([[...rowsOf(4, entriesFrom(1, 40)), ...rowsOf(3, entriesFrom(1, 300))]]),
   );
   const catalogue = openCatalogue(path);
+  mkdirSync(join(dir, "segments"), { recursive: true });
   const files = new LibsqlFiles(join(dir, "segments"));
   return {
     catalogue,

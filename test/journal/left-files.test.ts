@@ -2,7 +2,7 @@
 
 import { expect, spyOn, test } from "bun:test";
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { catalogueOf } from "../../src/journal/catalogue.ts";
@@ -127,6 +127,7 @@ test.skipIf(!canTrace)(
   () => {
     const dir = mkdtempSync(join(tmpdir(), "rivulet-left-"));
     writeFileSync(join(dir, "flat"), "frames");
+    mkdirSync(join(dir, "segments"));
     keeperOf(new LibsqlFiles(join(dir, "segments"))).seal(1, 9);
     const child = [process.execPath, join(import.meta.dir, "start-sync-child.ts"), dir];
     const { stderr } = spawnSync("strace", ["-fqy", "-e", "trace=fsync,fdatasync", ...child]);

@@ -1,7 +1,8 @@
 // Files and folders that are taken away under a running journal, or put there by somebody else.
 
 import { afterAll, expect, test } from "bun:test";
-import { mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync } from "node:fs";
+import { renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
@@ -86,6 +87,7 @@ test("a catalogue counts as deleted only where its folder is in sight", () => {
 
 test("a file is not gone while its folder is out of sight", async () => {
   await using own = await diskIn("renamed");
+  mkdirSync(join(own.dir, "segments"));
   const segments = new LibsqlFiles(join(own.dir, "segments"));
   const read = () => own.disk.read("wal", 0, 1).catch((thrown: unknown) => thrown);
   expect([segments.open("a"), await read()]).toEqual([null, new Uint8Array(0)]);
@@ -105,6 +107,26 @@ test("a reader that begins while the segments' folder is out of sight finds no d
   expect(await bench.read(replica, 1)).toEqual(["storage_failed"]);
   renameSync(`${folder}.away`, folder);
   expect(await bench.read(replica, 1)).toHaveLength(40);
+  expect(journal.state(replica).damage).toEqual([]);
+}, 30_000);
+
+test("a keeper that begins again while the segments' folder is out of sight finds no damage", async () => {
+  await using bench = new FolderJournal({ fileRowsMax: 20 });
+  const journal = await bench.open();
+  const replica = bench.create("a/0");
+  await bench.append(replica, { count: 40 });
+  await bench.sealed();
+  const folder = join(bench.dir, "segments");
+  renameSync(folder, `${folder}.away`);
+  rmSync(join(bench.dir, "catalogue.db"));
+  expect(await bench.read(replica, 1)).toEqual(["storage_failed"]);
+  await until(() => existsSync(join(bench.dir, "catalogue.db")));
+  expect(existsSync(folder)).toBe(false);
+  renameSync(`${folder}.away`, folder);
+  const sealedBefore = journal.metrics()["files_sealed"];
+  await bench.append(replica, { count: 40 });
+  await until(() => journal.metrics()["files_sealed"] > sealedBefore);
+  expect(await bench.read(replica, 1)).toHaveLength(80);
   expect(journal.state(replica).damage).toEqual([]);
 }, 30_000);
 

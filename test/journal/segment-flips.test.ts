@@ -1,7 +1,7 @@
 // One flipped bit anywhere in a segment: what is read is what was written, or is named as damage. SEEDS=n flips n bits.
 
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { LogEntry } from "../../src/journal/journal.ts";
@@ -25,6 +25,7 @@ const plain = ({ batch, ...rest }: LogEntry): object => ({ ...rest, hash: Bun.ha
 
 /** One segment in the folder, with these entries and those of another log. */
 function sealed(folder: string, all: readonly LogEntry[]) {
+  mkdirSync(join(folder, "segments"), { recursive: true });
   const files = new LibsqlFiles(join(folder, "segments"));
   const catalogue = openCatalogue(join(folder, "catalogue.db"));
   const file = flatOf(flatFile([[...rowsOf(4, entriesFrom(1, 40, 900)), ...rowsOf(3, all)]]));
@@ -149,6 +150,7 @@ test("a declared type that is no UTF-8 does not end the process", () => {
 test("a part of a state whose type has flipped to text is read", () => {
   const folder = join(dir, "part");
   const part = { span: 1, index: 7, part: 0, last: true, bytes: new Uint8Array(20).fill(0xff) };
+  mkdirSync(folder);
   const writer = new LibsqlFiles(folder).create("one");
   writer.part(part, 5);
   writer.finish({ merges: 0, spans: [] });
