@@ -5,6 +5,7 @@
 // reader has found damaged, and nothing behind either. Left to others: when a bit flips (nemesis.ts), that only flipped entries
 // count as damaged, and that the files beside them are merged (node-disk.ts).
 
+import type { SlabPool } from "../../../src/bytes/slab.ts";
 import {
   createPartition,
   openPartition,
@@ -65,16 +66,16 @@ export class LoneLog {
           `${loneLogId} starts at ${start}, behind ${this.#startMax}`,
         );
       const [dice, offset] = [this.#random.below(100), start + this.#random.below(end - start)];
-      if (dice < 50 || start === end) await this.#append(partition);
+      if (dice < 50 || start === end) await this.#append(partition, parts.slabs);
       else if (dice < 96) await this.#read(partition, offset);
       else if (dice < 99) await this.#expire(partition);
       else if (this.#time.now < this.#loadMs) await this.#delete(partition, offset);
     }
   }
 
-  async #append(partition: Partition): Promise<void> {
+  async #append(partition: Partition, slabs: SlabPool): Promise<void> {
     const timestamp = Math.floor(this.#time.wall) - this.#random.below(disorderMsMax);
-    const batch = batchOf({ values: [String(timestamp)], timestamp });
+    const batch = batchOf({ values: [String(timestamp)], timestamp }, slabs);
     const outcome = await partition.append({ batch, acks: "all" });
     batch.release();
     if (outcome.ok) this.#written.set(outcome.baseOffset, timestamp);
