@@ -42,7 +42,7 @@ export async function backUp(parts: BackupParts, wish: BackupWish): Promise<Mani
   const numbers = await archive.numbers();
   const number = (numbers.at(-1) ?? 0) + 1;
   await checkOwner(parts, numbers, wish);
-  const writer = Buffer.from(world.randomBytes(8)).toString("hex");
+  const writer = world.randomBytes(8).toHex();
   let serial = 0;
   const nameFor = (firstOffset: number) =>
     objectName({ firstOffset, term: number, writer, serial: serial++ });

@@ -4,7 +4,6 @@
 //   DIR/machine           their machine's name, unless --machine gives one: host names repeat, and change with a container
 //   DIR/cluster-secret    by which they join each other, where keys are on and nothing else lets them
 
-import { Buffer } from "node:buffer";
 import { mkdirSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
@@ -50,10 +49,11 @@ export class MachineNodes {
     const host = hostname()
       .replaceAll(/[^\w.-]/g, "")
       .slice(0, 50);
-    if (needsSecret) this.#kept("cluster-secret", randomHex(32));
+    if (needsSecret) this.#kept("cluster-secret", systemWorld.randomBytes(32).toHex());
     this.#shared = {
       nodes: "1",
-      machine: options.machine ?? this.#kept("machine", `${host}-${randomHex(3)}`),
+      machine:
+        options.machine ?? this.#kept("machine", `${host}-${systemWorld.randomBytes(3).toHex()}`),
       "cluster-secret-file": needsSecret ? join(options.data, "cluster-secret") : null,
     };
   }
@@ -167,6 +167,3 @@ function countedUp(text: string | null, n: number): string | null {
   if (address === null || address.port === 0) return text;
   return addressText({ host: address.host, port: address.port + n - 1 });
 }
-
-const randomHex = (bytes: number): string =>
-  Buffer.from(systemWorld.randomBytes(bytes)).toString("hex");

@@ -234,7 +234,7 @@ async function sendUntilAnswered(sender: Sender, batch: Batch): Promise<Outcome>
   const { path, call } = sender;
   const ask = {
     method: "POST",
-    headers: { "idempotency-key": Buffer.from(systemWorld.randomBytes(16)).toString("hex") },
+    headers: { "idempotency-key": systemWorld.randomBytes(16).toHex() },
     body: `{"records":[${batch.records.join(",")}]}`,
     accept: everyRefusal,
   } as const;

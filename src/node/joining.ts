@@ -221,7 +221,7 @@ export function joinRequestId(dir: string, world: World): JoinRequest["requestId
   const text = readOrNull(requestFile(dir));
   const known = text === null ? null : /^\{"requestId":"([0-9a-f]{32})"\}\n$/.exec(text);
   if (known !== null) return known[1];
-  const requestId = Buffer.from(world.randomBytes(16)).toString("hex");
+  const requestId = world.randomBytes(16).toHex();
   writeWhole(dir, requestFile(dir), `{"requestId":"${requestId}"}\n`);
   return requestId;
 }

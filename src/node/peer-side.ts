@@ -123,7 +123,7 @@ export class PeerSide {
     this.#identity = identity;
     this.#world = world;
     this.#network = network;
-    const bootId = Buffer.from(world.randomBytes(16)).toString("hex");
+    const bootId = world.randomBytes(16).toHex();
     this.#news = { ...news, incarnation: identity.controllerIncarnation, bootId };
     this.#key = key;
     this.#signing = signing;

@@ -47,7 +47,7 @@ export class Claim {
 
   constructor(parts: ClaimParts) {
     this.#parts = parts;
-    this.#token = Buffer.from(parts.world.randomBytes(tokenBytes / 2)).toString("hex");
+    this.#token = parts.world.randomBytes(tokenBytes / 2).toHex();
     this.#mark = `absent ${parts.recovery}`.padEnd(tokenBytes);
     this.#timer = parts.world.setTimer(parts.intervalMs, () => void this.#tick());
   }

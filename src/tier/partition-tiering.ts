@@ -70,7 +70,7 @@ export class PartitionTiering {
     this.#parts = parts;
     this.#partition = partition;
     this.#term = partition.replica.role.term;
-    this.#writer = Buffer.from(parts.world.randomBytes(8)).toString("hex");
+    this.#writer = parts.world.randomBytes(8).toHex();
   }
 
   get logId(): string {

@@ -5,7 +5,7 @@ import { Mismatch } from "../../registry/codec.ts";
 import { int64, isStruct, memberOf, type Schema } from "../data.ts";
 import { anyJson, wrong, writersOf } from "./json-writer.ts";
 import { valueText } from "./value-text.ts";
-import { type Converter, type Wire } from "./wire.ts";
+import type { Converter, Wire } from "./wire.ts";
 
 /** A struct is Java's `Struct{id=1}`, so that keys find the partitions they had; without a schema it is JSON. */
 export const stringConverter = converter(

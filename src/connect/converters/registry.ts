@@ -27,7 +27,7 @@ import { bool, int, oneOfClasses, type ConfigOf } from "../config.ts";
 import { DataError, oncePerSchema, type Schema } from "../data.ts";
 import { schemaOfValue } from "../infer.ts";
 import type { Writer } from "./json-writer.ts";
-import { type Converter, type Typed } from "./wire.ts";
+import type { Converter, Typed } from "./wire.ts";
 
 /** Confluent's REST API of the cluster's registry; `path`: "/schemas/ids/1". */
 export type AskRegistry = (path: string, init?: RequestInit) => Promise<Response>;

@@ -81,7 +81,7 @@ function wholeTables(query: StreamingQuery): StreamingQuery {
 }
 
 function headOf({ world }: TaskContext, { plan, text, from }: Push & { from: Start }): Head {
-  const queryId = `transient_${Buffer.from(world.randomBytes(8)).toString("hex")}`;
+  const queryId = `transient_${world.randomBytes(8).toHex()}`;
   return {
     type: "head",
     text,

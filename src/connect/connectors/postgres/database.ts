@@ -1,6 +1,5 @@
 // PostgreSQL as a database whose changes are captured: a publication, a slot, views at a point of the log, the stream.
 
-import { Buffer } from "node:buffer";
 import type { Position, SourceBatch } from "../../plugin.ts";
 import type { CatchUp, Database, View } from "../capture/capture.ts";
 import { momentOf } from "../capture/envelope.ts";
@@ -174,7 +173,7 @@ export class PostgresDatabase implements Database {
     }
     // Only the making of a slot ties a snapshot to a point of the log. This one ends with its connection.
     const replication = await this.#open("replication");
-    const name = `rivulet_${Buffer.from(this.#context.world.randomBytes(8)).toString("hex")}`;
+    const name = `rivulet_${this.#context.world.randomBytes(8).toHex()}`;
     const [made] = await replication.query(
       `CREATE_REPLICATION_SLOT ${name} TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT`,
     );
