@@ -343,9 +343,12 @@ function parseSetting(name: string, text: string): ParsedValue {
 
 /** The synonym's value in the topic config's unit. A negative number has no unit (-1: unbounded). */
 function parseSynonym({ config, synonym }: SynonymOf, text: string): ParsedValue {
-  if (synonym.scale === 1) return checkValue(config, text);
-  const whole = parseValue(text, { type: "int" });
+  const whole = synonym.scale === 1 ? checkValue(config, text) : parseValue(text, { type: "int" });
   if (!whole.ok) return whole;
+  // As in Kafka. Elsewhere 0 often means "for ever", and here it would empty every topic.
+  if (config.name === "retention.ms" && whole.value === "0")
+    return { ok: false, fault: "must not be 0, which deletes all records at once; -1 keeps them" };
+  if (synonym.scale === 1) return whole;
   const n = Number(whole.value);
   return checkValue(config, String(n < 0 ? n : n * synonym.scale));
 }

@@ -58,6 +58,8 @@ test.each<[Record<string, string>, string]>([
   [{ "num.partitions": "0" }, "from 1"],
   [{ "log.local.retention.ms": "-3" }, "-2"],
   [{ "log.retention.hours": "1.5" }, "integer"],
+  [{ "log.retention.hours": "0" }, "-1 keeps"],
+  [{ "log.retention.ms": "0" }, "-1 keeps"],
   [{ "retention.ms": "1" }, "log.retention.ms"],
   [{ "group.max.session.timeout.ms": "5999" }, "group.min.session.timeout.ms (6000)"],
 ])("refuses %p", (given, part) => {
