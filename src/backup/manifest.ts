@@ -58,7 +58,7 @@ const savedObject = shape({
   bytes: count,
   /** CRC-32C of the object. */
   sum: count,
-  /** The smallest of its batches' largest timestamps. */
+  /** The smallest of its batches' largest timestamps; 2^53 - 1 where none has one. */
   oldest: number,
 });
 

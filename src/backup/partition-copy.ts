@@ -231,13 +231,15 @@ export class PartitionCopy {
     const bytes = joinBytes(pieces);
     const batches = splitBatches(bytes);
     const firstOffset = baseOffsetAt(bytes, 0);
+    // A batch without a timestamp ages from its append, so from its restore.
+    const times = batches.map((batch) => maxTimestampAt(batch, 0)).filter((time) => time >= 0);
     const object = {
       name: nameFor(firstOffset),
       firstOffset,
       nextOffset: nextOffsetAt(batches.at(-1)!, 0),
       bytes: bytes.length,
       sum: crc32c(bytes),
-      oldest: batches.reduce((min, batch) => Math.min(min, maxTimestampAt(batch, 0)), Infinity),
+      oldest: times.reduce((min, time) => Math.min(min, time), Number.MAX_SAFE_INTEGER),
     };
     await archive.addObject({ ...object, ...this.#place }, bytes);
     onBytes(bytes.length);

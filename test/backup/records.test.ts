@@ -314,6 +314,17 @@ test("retention does not eat what was restored, unless that is wanted", async ()
   expect([await b.read(raised), await b.read(kept)]).toEqual([["0 a=1"], []]);
 });
 
+test("records without a timestamp are not taken for old: their topic keeps its retention", async () => {
+  using folder = newFolder();
+  await a.create("timeless", 1, { "retention.ms": "3600000" });
+  await a.write("timeless", ["a=1"], { timestamp: -1 });
+  await a.backUp(folder, { topics: ["timeless"] });
+  const name = await restored(folder, "timeless");
+  await b.broker.runRetention();
+  expect(await b.read(name)).toEqual(["0 a=1"]);
+  expect((await b.run(`topics describe ${name}`)).out).toContain("3600000");
+});
+
 test("a restore that is interrupted at any question takes no writes, and goes on when it is run again", async () => {
   using folder = newFolder();
   await a.create("steps", 1, { "retention.bytes": "9999999" });
