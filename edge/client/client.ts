@@ -208,8 +208,7 @@ export class Client {
     return { id, epoch: (await this.#transport.json<Fence>(ask)).epoch };
   }
 
-  /** For many records: batches, back-pressure, flush(). In a Worker make one for each request: a shared one stands still for
-   *  good, and writes no more, once the request that began its sending has ended. */
+  /** For many records: batches, back-pressure, flush(). In a Worker make one for each request: flush() refuses a shared one. */
   producer(options: ProducerOptions = {}): Producer {
     return new Producer(this.#transport, options);
   }

@@ -14,6 +14,7 @@ export const clientCodes = {
   bad_answer: "The answer is none of a Rivulet node",
   buffer_full: "The producer holds as many bytes as it may; await ready()",
   closed: "The producer was closed",
+  shared_producer: "Another request of this Worker has used the producer: make one in each",
   gap: "Retention has passed the position: records are missing",
   invalid_record: "The record cannot be written as it is",
   invalid_option: "An option of the call, or of connect(), is unknown or has no such value",

@@ -55,6 +55,8 @@ export class Producer implements AsyncDisposable {
   /** The first failure since the last flush, if any. Shared by the flushes that are under way. */
   #failure: unknown[] = [];
   #closed = false;
+  /** Made by the last flush(). Workers refuse to clone it in any other request; a Durable Object's count as one. */
+  #requestMark: Response | undefined;
 
   constructor(transport: Transport, options: ProducerOptions) {
     refuseUnknown(options, [
@@ -116,8 +118,10 @@ export class Producer implements AsyncDisposable {
   }
 
   /** Resolves when all that was sent before is committed. Rejects with the first failure since the last flush(), after
-   *  everything has an outcome; so do all that wait at the same time. */
+   *  everything has an outcome; so do all that wait at the same time. Rejects at once with `shared_producer` in a Worker's
+   *  request if another one has flushed before. */
   async flush(): Promise<void> {
+    this.#refuseOtherRequest();
     const failure = this.#failure;
     await Promise.all([...this.#placements.values()].map((placement) => placement.placed()));
     await Promise.all([...this.#lanes.values()].map((lane) => lane.flush()));
@@ -134,6 +138,17 @@ export class Producer implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  /** Sending ends with the request that began it, and no later batch would leave. */
+  #refuseOtherRequest(): void {
+    try {
+      this.#requestMark?.clone();
+    } catch {
+      const facts = { code: "shared_producer", sideEffects: "unknown" } as const;
+      throw new RivuletError("Make a producer in each request of a Worker", facts);
+    }
+    this.#requestMark = new Response("");
   }
 
   /** The record's JSON, for which there is room. */

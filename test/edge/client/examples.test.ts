@@ -129,6 +129,32 @@ describe("worker.js", () => {
     },
     30_000,
   );
+
+  test.skipIf(!workerdThere)(
+    "is told when its requests share a producer",
+    async () => {
+      const module = readFileSync(join(dir, "node_modules/@rivulet/client/client.js"), "utf8");
+      const worker = `import { connect } from "@rivulet/client";
+        let producer;
+        export default {
+          async fetch(request, env) {
+            producer ??= connect(env.RIVULET_URL).producer();
+            const flushed = () => producer.flush().then(() => "flushed", (error) => error.code);
+            return Response.json([await flushed(), await flushed()]);
+          },
+        };`;
+      const modules = { "worker.js": worker, "@rivulet/client": module };
+      const running = await startWorker(join(dir, "shared"), modules, { RIVULET_URL: node.url });
+      try {
+        const visit = async (): Promise<unknown> => (await fetch(running.url)).json();
+        expect(await visit()).toEqual(["flushed", "flushed"]);
+        expect(await visit()).toEqual(["shared_producer", "shared_producer"]);
+      } finally {
+        await running.stop();
+      }
+    },
+    30_000,
+  );
 });
 
 describe("billing.js", () => {
