@@ -8,7 +8,7 @@
 
 import { closeSync, copyFileSync, linkSync, mkdirSync } from "node:fs";
 import { openSync, readdirSync, renameSync } from "node:fs";
-import { dirname, join, relative } from "node:path";
+import { dirname, join } from "node:path";
 import { Fault } from "../errors.ts";
 import { isThere } from "../file-presence.ts";
 import { ballastName } from "../journal/disk.ts";
@@ -67,18 +67,21 @@ function moveDerived(dir: string, kept: string): void {
   if (isThere(metadataCopyFile(dir))) renameSync(metadataCopyFile(dir), metadataCopyFile(kept));
 }
 
-/** Whole or not at all. Files that are never written again are linked where the file system can, and take no room. */
+/** Whole or not at all. Files that are never written again are linked where the file system can, and take no room. Other folders than
+ *  segments/, which may be a symbolic link, are somebody else's. */
 function makeTwin(from: string, to: string): void {
   const twin = `${to}.tmp`;
   mkdirSync(join(twin, "segments"), { recursive: true });
-  for (const found of readdirSync(from, { recursive: true, withFileTypes: true })) {
-    if (found.isDirectory() || found.name === ballastName) continue;
-    const name = relative(from, join(found.parentPath, found.name));
-    const isFinal = name !== found.name || walNumber(name) !== null;
-    if (!isFinal || !link(join(from, name), join(twin, name)))
-      copyDurably(join(from, name), join(twin, name));
+  for (const folder of ["segments", ""].filter((one) => isThere(join(from, one)))) {
+    for (const found of readdirSync(join(from, folder), { withFileTypes: true })) {
+      const name = join(folder, found.name);
+      if (found.isDirectory() || name === "segments" || name === ballastName) continue;
+      const isFinal = folder === "segments" || walNumber(name) !== null;
+      if (!isFinal || !link(join(from, name), join(twin, name)))
+        copyDurably(join(from, name), join(twin, name));
+    }
+    syncFolder(join(twin, folder));
   }
-  for (const folder of [join(twin, "segments"), twin]) syncFolder(folder);
   renameSync(twin, to);
 }
 

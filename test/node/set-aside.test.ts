@@ -1,5 +1,13 @@
 import { expect, spyOn, test } from "bun:test";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 
@@ -92,6 +100,29 @@ test.each([setFormerAside, setTwinAside])(
       const kept = setAside(dir, 0)!;
       expect(folders.mock.calls.flat().slice(-3)).toEqual([kept, dirname(kept), dir]);
       expect(files).toHaveBeenCalledTimes(1);
+    } finally {
+      rmSync(dir, { recursive: true });
+    }
+  },
+);
+
+test.each(["holds a folder", "is a link", "is missing"])(
+  "a twin is made where segments/ %s",
+  (how) => {
+    const dir = mkdtempSync(join(tmpdir(), "rivulet-aside-"));
+    try {
+      const segments = join(journalFolder(dir), "segments");
+      const real = how === "holds a folder" ? segments : join(dir, "elsewhere");
+      for (const folder of [journalFolder(dir), join(real, "old")])
+        mkdirSync(folder, { recursive: true });
+      for (const name of ["0000000001-0.db", "old/notes"]) writeFileSync(join(real, name), "");
+      writeFileSync(join(journalFolder(dir), "wal-0000000002"), "");
+      if (how === "is a link") symlinkSync(real, segments);
+      const twin = journalFolder(setTwinAside(dir, 0)!);
+      const sealed = how === "is missing" ? [] : ["segments/0000000001-0.db"];
+      const names = readdirSync(twin, { recursive: true, encoding: "utf8" });
+      expect(names.toSorted()).toEqual(["segments", ...sealed, "wal-0000000002"]);
+      expect(readdirSync(join(real, "old"))).toEqual(["notes"]);
     } finally {
       rmSync(dir, { recursive: true });
     }
