@@ -122,6 +122,7 @@ export function catalogueOf(db: Connection): Catalogue {
   db.exec("PRAGMA journal_mode=WAL; PRAGMA synchronous=NORMAL");
   migrate(db, "catalogue");
   db.exec(secondCopy);
+  db.exec("CREATE TABLE IF NOT EXISTS missing_file (name TEXT PRIMARY KEY)");
   db.exec(`CREATE INDEX IF NOT EXISTS file_candidates ON file (name) WHERE ${isCandidate}`);
   // Fails where a flipped bit in the header forbids writing, which the integrity check does not see.
   db.exec("DELETE FROM log WHERE 0");
@@ -300,6 +301,18 @@ export class Catalogue {
           touched,
         );
     });
+  }
+
+  /** The last name of those that it was told to miss(). */
+  lastMissing(): string | undefined {
+    const last = `SELECT ${asBytes("name")} FROM missing_file ORDER BY name DESC LIMIT 1`;
+    return this.#db.all(last).map(([name]) => textOf(name))[0];
+  }
+
+  /** Somebody took the files away, and may put them back: over newer ones, if their names were given again. */
+  miss(names: readonly string[]): void {
+    for (const name of names) this.#db.run("REPLACE INTO missing_file VALUES (?)", [name]);
+    this.forget(names);
   }
 
   /** The files are gone, or will be read anew. */

@@ -85,11 +85,12 @@ export class SegmentKeeper {
   open(logs: readonly LivingLog[]): SegmentsFound {
     const found = this.#files.list();
     const known = this.#catalogue.files().map(({ name }) => name);
-    this.#nextJob = 1 + Math.max(jobOf(found.at(-1) ?? "0"), jobOf(known.at(-1) ?? "0"));
+    const lasts = [found.at(-1), known.at(-1), this.#catalogue.lastMissing()];
+    this.#nextJob = 1 + Math.max(...lasts.map((name) => jobOf(name ?? "0")));
     for (const { cleaned } of logs)
       this.#nextJob = Math.max(this.#nextJob, cleaned?.rewritten.job ?? 0);
     const [inFolder, inCatalogue] = [new Set(found), new Set(known)];
-    this.#catalogue.forget(known.filter((name) => !inFolder.has(name)));
+    this.#catalogue.miss(known.filter((name) => !inFolder.has(name)));
     for (const log of logs) this.#deaths.died(log);
     const unknown = found.filter((name) => !inCatalogue.has(name));
     // Their writer may have been killed before its last sync, and older files are about to be deleted for them.

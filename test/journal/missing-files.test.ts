@@ -130,6 +130,28 @@ test("a keeper that begins again while the segments' folder is out of sight find
   expect(journal.state(replica).damage).toEqual([]);
 }, 30_000);
 
+test("the name of a segment that was missing at a start is not given again: it can be put back", async () => {
+  await using bench = new FolderJournal({ fileRowsMax: 20 });
+  await bench.open();
+  const replica = bench.create("a/0");
+  await bench.append(replica, { count: 40 });
+  await bench.sealed();
+  await bench.journal.close();
+  const folder = join(bench.dir, "segments");
+  renameSync(folder, `${folder}.away`);
+  await bench.open();
+  await until(() => bench.journal.state(replica).damage.length > 0);
+  await bench.restart();
+  const other = bench.create("b/0");
+  await bench.append(other, { count: 40 });
+  await bench.sealed();
+  await bench.journal.close();
+  for (const name of readdirSync(`${folder}.away`).filter((one) => one.endsWith(".db")))
+    renameSync(join(`${folder}.away`, name), join(folder, name));
+  await bench.open();
+  for (const log of [replica, other]) expect(await bench.read(log, 1)).toHaveLength(40);
+}, 30_000);
+
 // `sqlite3 catalogue.db` in the wrong folder makes the first one.
 test.each(["catalogue.db", "0000000001-0 copy.db", "._0000000001-0.db"])(
   "%s among the segments costs no record, and stays",
