@@ -10,7 +10,7 @@ import {
   type ResourceType,
 } from "../../src/authorize.ts";
 import { WaitRoom } from "../../src/broker/wait-room.ts";
-import { refuse } from "../../src/errors.ts";
+import { granted, refuse } from "../../src/errors.ts";
 import { apis } from "../../src/kafka/api-table.ts";
 import { addAcls, removeAcls } from "../../src/security/acls.ts";
 import { theNode } from "../../src/security/principals.ts";
@@ -210,6 +210,35 @@ test("a fetch session is its principal's, and a waiting fetch loses its right", 
     responses: [{ partitions: [{ errorCode: 29, highWatermark: -1 }] }],
   });
   await broker.topics.delete("x-wait");
+});
+
+test.each([
+  ["a forbidden topic", { topic: "hidden" }, 0, 29],
+  ["an unknown topic", { topic: "x-none" }, 0, 3],
+  ["an unknown partition", { topic: "x" }, 1, 3],
+  ["an unknown id", { topicId: crypto.randomUUID() }, 0, 100],
+])("a fetch waits for records beside %s, but not for that alone", async (_, of, at, errorCode) => {
+  const { name, topicId } = granted(await broker.topics.create({ name: "x-beside" }));
+  await using reader = await userWith(["read topic"]);
+  const fetch = (...topics: object[]) => {
+    const body = { topics, minBytes: 1, maxWaitMs: 30_000 };
+    return reader.ask({ name: "Fetch", version: "topicId" in of ? 13 : 12, body });
+  };
+  const refused = { ...of, partitions: [{ partition: at }] };
+  expect(await fetch(refused)).toHaveProperty("responses.0.partitions.0.errorCode", errorCode);
+  using enter = spyOn(WaitRoom.prototype, "enter");
+  const own = { topic: name, topicId, partitions: [{ partitionMaxBytes: 1_000 }] };
+  const answer = fetch(refused, own);
+  await Promise.race([
+    answer,
+    until("it waits", () => Promise.resolve(enter.mock.calls.length > 0)),
+  ]);
+  await node.send(node.admin, `POST /v1/topics/${name}/records`, { records: [{ value: "new" }] });
+  const told = await answer;
+  await broker.topics.delete(name);
+  expect(told).toMatchObject({
+    responses: [{ partitions: [{ errorCode }] }, { partitions: [{ highWatermark: 1 }] }],
+  });
 });
 
 test("a request under way at a node that begins to send callers away is not told that it lacks a right", async () => {

@@ -154,3 +154,19 @@ test("a session that begins anew keeps what it holds, and its former fetch lease
   expect(await former).toMatchObject({ acquiredRecords: [] });
   expect(await ask(second, 2)).toMatchObject({ acquiredRecords: [range(0, 3, 2)] });
 });
+
+test("a fetch waits for records beside an unknown topic, but not for that alone", async () => {
+  const ask = await memberOf("beside");
+  await using client = await node.logIn(node.admin);
+  await using holder = await node.logIn(node.admin);
+  await ask(holder, 0, [], { memberId: "holder" });
+  const topics = [{ topicId: crypto.randomUUID(), partitions: [{ partitionIndex: 0 }] }];
+  expect(await ask(client, 0, [], { topics, maxWaitMs: 30_000 })).toMatchObject({ errorCode: 100 });
+  const waits = Promise.withResolvers<void>();
+  using pause = spyOn(Waiter.prototype, "pause");
+  pause.mockImplementationOnce(() => Promise.resolve(waits.resolve()));
+  const answer = ask(client, 1, [], { maxWaitMs: 30_000 });
+  await Promise.race([answer, waits.promise]);
+  await ask(holder, -1, [], { memberId: "holder" });
+  expect(await answer).toMatchObject({ acquiredRecords: [range(0, 3, 2)] });
+});

@@ -220,6 +220,11 @@ async function read(
       if (!call.may("read", { type: "topic", name }))
         return { error: errorCodes.topicAuthorizationFailed };
       if (needsMetadata) return { error: errorCodes.notLeaderOrFollower };
+      if (
+        one.partition < 0 ||
+        one.partition >= (services.broker.topics.named(name)?.partitions ?? 0)
+      )
+        return { error: errorCodes.unknownTopicOrPartition };
       if (region !== "") {
         const place = { topic: name, partition: one.partition, offset: one.fetchOffset };
         const away = sentAway(region, place, services);
@@ -240,10 +245,9 @@ async function read(
     },
   );
   const positions = judged.filter((one) => "topic" in one);
-  const maxWaitMs =
-    positions.length < judged.length
-      ? 0
-      : Math.min(limit.maxWaitMs, limits.waitMsMax, call.session.leftMs);
+  const maxWaitMs = judged.some(isElsewhere)
+    ? 0
+    : Math.min(limit.maxWaitMs, limits.waitMsMax, call.session.leftMs);
   const asked = {
     consistency,
     positions,
@@ -271,6 +275,10 @@ async function read(
       : outcomes[at],
   );
 }
+
+/** As in Kafka, a forbidden or unknown partition does not end the wait for the others: its consumer would ask again at once. */
+const isElsewhere = (one: Position | Outcome): boolean =>
+  "error" in one ? one.error === errorCodes.notLeaderOrFollower : "preferredReadReplica" in one;
 
 function sentAway(
   region: string,

@@ -145,6 +145,7 @@ async function fetch(session: ShareSession, request: Request, call: Call) {
     { address: call.address, signal },
     { partitions: Math.max(all.length, listed), recordBytes: acknowledgedBytesOf(request) },
   );
+  const isAllForbidden = forbidden.length > 0 && forbidden.length === all.length;
   const asked = {
     groupId: session.groupId,
     where: services.where,
@@ -152,7 +153,7 @@ async function fetch(session: ShareSession, request: Request, call: Call) {
     places: all.filter((_, at) => refusals[at] === null),
     maxRecords: request.maxRecords,
     maxBytes: Math.max(1, Math.min(request.maxBytes, fetchBytesMax(call))),
-    waitMs: forbidden.length > 0 || wait === null ? 0 : waitMs,
+    waitMs: isAllForbidden || wait === null ? 0 : waitMs,
     isRecordLimit: request.shareAcquireMode === recordLimitMode,
     signal: wait?.signal ?? signal,
   };
