@@ -42,6 +42,16 @@ export async function askInRebalance<K extends "joinGroup" | "syncGroup">(
   }
 }
 
+/** Offsets in these topics were set by somebody who is no member. */
+export function auditMove(
+  { services, caller }: Call,
+  groupId: string,
+  names: readonly string[],
+): void {
+  const topics = names.slice(0, 20).map((name) => name.slice(0, 255));
+  if (topics.length > 0) services.security.audit.movedOffsets(caller, groupId, { topics });
+}
+
 /** What a coordinator did with one offset. */
 export function partitionOutcome({
   partition,

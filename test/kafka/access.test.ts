@@ -255,6 +255,19 @@ test("a request under way at a node that begins to send callers away is not told
   expect(await reader.frame()).toBeNull();
 });
 
+test.each([
+  ["OffsetCommit", { memberId: "" }],
+  ["OffsetCommit", { memberId: "made-up" }],
+  ["AlterShareGroupOffsets", {}],
+])("%s from outside a group is in the audit log: %j", async (name, more) => {
+  const groupId = `x-${name}`;
+  using moved = spyOn(security.audit, "movedOffsets");
+  await admin.ask(asked(name, { ...more, groupId, generationIdOrMemberEpoch: -1 }));
+  expect(moved.mock.calls).toMatchObject([
+    [{ principal: "User:admin" }, groupId, { topics: ["x"] }],
+  ]);
+});
+
 test("a pattern brings a member the topics that it may describe, also later", async () => {
   await using client = await userWith(["read group", "read topic"]);
   await client.ask(asked("FindCoordinator", { key: "x-pattern" }));

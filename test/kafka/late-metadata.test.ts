@@ -5,6 +5,7 @@ import { expect, test } from "bun:test";
 import "../../src/broker/shares/share-service.ts";
 import "../../src/groups/machine.ts";
 import "../../src/shares/state-machine.ts";
+import { anonymous } from "../../src/authorize.ts";
 import type { Call } from "../../src/kafka/api.ts";
 import { Addresses } from "../../src/kafka/addresses.ts";
 import { Budget } from "../../src/kafka/budget.ts";
@@ -46,7 +47,7 @@ test.each<[string, (topicId: string) => object]>([
       budget: new Budget(world),
       may: () => true,
       api: apiNamed(name),
-      caller: { narrowed: null },
+      caller: anonymous,
     } as unknown as Call;
     world.setTimer(10, () => network.heal());
     const answer = await cluster.until(

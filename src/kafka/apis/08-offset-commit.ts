@@ -3,7 +3,7 @@
 import type { AnswerOf, RequestOf } from "../../broker/groups.ts";
 import { api, type Call } from "../api.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
-import { partitionOutcome, topicOf } from "../group-requests.ts";
+import { auditMove, partitionOutcome, topicOf } from "../group-requests.ts";
 import { array, int16, int32, int64, string, uuid, type Read } from "../../schema/field.ts";
 import { refuseWriter } from "../transaction-requests.ts";
 
@@ -42,18 +42,19 @@ export const offsetCommit = api({
   },
   handle: (request, call) =>
     answerCommit(request, call, async (commit) => {
-      const { groups, security } = call.services;
-      const answer = await groups.ask({
+      const answer = await call.services.groups.ask({
         kind: "commitOffsets",
         ...commit,
         knowsEpochs: call.version >= 9,
         retentionMs: request.retentionTimeMs,
       });
-      // Whoever is no member moves the group from outside.
-      if (answer.ok && commit.memberId === "" && commit.topics.length > 0) {
-        const topics = commit.topics.slice(0, 20).map(({ topic }) => topic.slice(0, 255));
-        security.audit.movedOffsets(call.caller, commit.groupId, { topics });
-      }
+      // Without a generation it is no member, whatever it calls itself.
+      if (answer.ok && commit.generation < 0)
+        auditMove(
+          call,
+          commit.groupId,
+          commit.topics.map(({ topic }) => topic),
+        );
       return answer;
     }),
 });

@@ -4,6 +4,7 @@ import { catchUpWith } from "../../broker/late-metadata.ts";
 import { array, int16, int32, int64, noUuid, string, uuid } from "../../schema/field.ts";
 import { api } from "../api.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
+import { auditMove } from "../group-requests.ts";
 
 const unknown = errorCodes.unknownTopicOrPartition;
 
@@ -59,7 +60,15 @@ export const alterShareGroupOffsets = api({
       return { topicName, topicId, partitions };
     });
     const set = await (await broker.shares()).setOffsets(groupId, [...offsets.values()]);
-    if (set.ok) return { errorCode: 0, responses };
-    return { errorCode: groupErrorCode(set), errorMessage: set.detail, responses: [] };
+    if (!set.ok) return { errorCode: groupErrorCode(set), errorMessage: set.detail, responses: [] };
+    const moved = responses.filter(({ partitions }) =>
+      partitions.some((one) => one.errorCode === 0),
+    );
+    auditMove(
+      call,
+      groupId,
+      moved.map(({ topicName }) => topicName),
+    );
+    return { errorCode: 0, responses };
   },
 });
