@@ -181,6 +181,8 @@ async function topicsOf(
     const own = [...new Set(places.map(({ partition }) => partition))];
     const unknown = own.find((partition) => topic?.has(partition) !== true);
     if (unknown !== undefined) return unknownPartition(name, unknown);
+    // Its records are refused, and it must not get a marker either.
+    if (topic!.isInternal) continue;
     // A copy is sealed only with its first records: before, the abort's marker would take the offset of one.
     const mirrored = refuseMirrored(topic!.state, "write to");
     if (mirrored === null)

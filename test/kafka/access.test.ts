@@ -268,6 +268,25 @@ test.each([
   ]);
 });
 
+test("a transaction takes no internal topic, which would get its marker", async () => {
+  const { transactions } = broker;
+  const transactionalId = "x-internal";
+  const who = granted(
+    await transactions.init({ transactionalId, timeoutMs: 60_000, current: null }),
+  );
+  await admin.ask({
+    name: "AddPartitionsToTxn",
+    version: 3,
+    body: {
+      v3AndBelowTransactionalId: transactionalId,
+      v3AndBelowProducerId: who.producerId,
+      v3AndBelowProducerEpoch: who.producerEpoch,
+      v3AndBelowTopics: ["__audit_log", "x"].map((name) => ({ name, partitions: [0] })),
+    },
+  });
+  expect(await transactions.describe(transactionalId)).toMatchObject({ topics: [{ topic: "x" }] });
+});
+
 test("a pattern brings a member the topics that it may describe, also later", async () => {
   await using client = await userWith(["read group", "read topic"]);
   await client.ask(asked("FindCoordinator", { key: "x-pattern" }));
