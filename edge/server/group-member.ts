@@ -314,6 +314,7 @@ export class GroupMember {
       generation: this.#epoch,
       instanceId: null,
       knowsEpochs: true,
+      isByToken: true,
       topics,
     };
   }

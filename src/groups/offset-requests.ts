@@ -227,7 +227,7 @@ function notMember(groupId: string, memberId: string): Refusal {
 
 /** An older epoch is good for partitions that the member has had since then. */
 function consumerRefusalOf(group: ConsumerState, request: Commit): Refusal | null {
-  const { groupId, memberId, generation, topics, knowsEpochs } = request;
+  const { groupId, memberId, generation, topics, knowsEpochs, isByToken = false } = request;
   if (generation < 0 && group.members.size === 0) return null;
   const member = group.members.get(memberId);
   if (member === undefined) return notMember(groupId, memberId);
@@ -238,9 +238,6 @@ function consumerRefusalOf(group: ConsumerState, request: Commit): Refusal | nul
       "Members of consumer groups commit with version 9 or later",
     );
   const { memberEpoch } = member.current;
-  // A fetch loop gives up a topic within its epoch, and its earlier tokens still name that. Kafka's clients may commit anything,
-  // and so may a REST proxy's instances: they poll too, but give each commit its order.
-  const isByToken = member.metadata.skipsInternalTopics && request.order === undefined;
   if (generation === memberEpoch && !isByToken) return null;
   const has = heldSince(member, generation);
   const isOwn = ({ topicId, partitions }: OfTopic<PartitionOffset>): boolean =>

@@ -267,6 +267,9 @@ interface Exchanges {
       readonly topics: readonly OfTopic<PartitionOffset>[];
       /** Whether the caller can be told that its epoch is over (Kafka's version 9). */
       readonly knowsEpochs: boolean;
+      /** Only of partitions that the member still has: a fetch loop gives up a topic within its epoch, and its earlier tokens
+       *  still name that. Others may commit anything in their epoch, as in Kafka. */
+      readonly isByToken?: boolean;
       /** The offsets are kept at least so long (Kafka's versions 2 to 4). */
       readonly retentionMs?: number;
       /** They count when it commits. Who names no member may commit so, whoever is in the group. */

@@ -76,12 +76,14 @@ describe("poll", () => {
     expect(club.offsets()).toEqual({ 0: 9 });
   });
 
-  test("leaves a member no plain commit of what it lacks, unless it is a REST proxy's", () => {
+  test("leaves a member no plain commit by token of what it lacks", () => {
     const club = new Club({ orders: 2, other: 1 });
     const { memberEpoch } = club.now("poll", { memberId: "a", memberEpoch: 0, topics: ["other"] });
     const commit = { memberId: "a", generation: memberEpoch, topics: done({ 0: 5 }) };
-    expect(club.refused("commitOffsets", commit)).toBe("stale_member_epoch");
-    club.now("commitOffsets", { ...commit, order: { of: "a", place: 1, yields: false } });
+    expect(club.refused("commitOffsets", { ...commit, isByToken: true })).toBe(
+      "stale_member_epoch",
+    );
+    club.now("commitOffsets", commit);
     expect(club.offsets()).toEqual({ 0: 5 });
   });
 
