@@ -5,7 +5,8 @@
 // Promise: never taken from a flag, which other users can see; local.key goes to no node but the one that wrote it.
 
 import { dirname, join } from "node:path";
-import { readHint } from "../file-presence.ts";
+import { isThere, readHint } from "../file-presence.ts";
+import { lockFile } from "../journal/lock-file.ts";
 import { readOrNull } from "../node/data-folder.ts";
 import { localKeyFile } from "../node/local-key.ts";
 import type { Options } from "../options/table.ts";
@@ -26,7 +27,9 @@ export function renewedCredential(options: Options, env: Terminal["env"]): Optio
   const first = credentialOf(options, env);
   if (first === undefined || !isLocalKey(first)) return first;
   const folder = options.tokenFile === null ? options.data : dirname(options.tokenFile);
-  const home = originOf(urlOfFolder(folder));
+  // A stopped node has no address, and is expected at --url. A copy of the key lies in no node's folder, and is just read again.
+  const isOfNode = options.tokenFile !== null && isThere(lockFile(folder));
+  const home = originOf(urlOfFolder(folder) || (isOfNode ? options.url : ""));
   let key = first;
   return (refused) => {
     if (refused !== key) return key;

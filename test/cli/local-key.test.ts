@@ -99,3 +99,18 @@ test.each(["--data DIR", "--url URL --token-file DIR/local.key"])(
     expect(heard).not.toContain(`Bearer ${node.site.node.security.localKey}`);
   },
 );
+
+test("a command with --token-file that begins while its node is stopped takes the new key", async () => {
+  using data = newFolder();
+  await using node = await startOn(data.path);
+  await node.site.create("t");
+  const { port, url } = node.site.node;
+  await node.site.stop();
+  async function* input() {
+    await node.restart(port);
+    yield Buffer.from("after\n");
+  }
+  const line = `produce t --url ${url} --token-file ${data.path}/local.key`;
+  const { code, err } = await runLine(line, { input: input() });
+  expect(code, err).toBe(0);
+});
