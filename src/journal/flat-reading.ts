@@ -29,18 +29,16 @@ export function* readEntries(
   const ofWindow: LogEntry[] = [];
   let window: ArrayBufferLike | null = null;
   let damage: DamagedRange | null = null;
-  let frame: HeadsCopy | null = null;
+  let heads = new Map<number, RowHead>();
   let framePosition = -1;
   const runEnds = runEndsOf(places);
   for (const [i, place] of places.entries()) {
     file.wantedEnd = runEnds[i];
     if (framePosition !== place.framePosition) {
       framePosition = place.framePosition;
-      frame = yield* file.frameAt(framePosition);
+      heads = entryHeadsOf(yield* file.frameAt(framePosition));
     }
-    const head = frame?.heads.findLast(
-      (one) => one.index === place.index && entryKindOf(one.kind) !== null,
-    );
+    const head = heads.get(place.index);
     const batch = yield* file.at(place.batchPosition, place.batchBytes);
     const detail = head === undefined ? "its head cannot be read" : batchFault(batch, head);
     if (detail !== null) {
@@ -53,6 +51,12 @@ export function* readEntries(
   }
   entries.push(...withOwnBatches(ofWindow));
   return { entries, damage };
+}
+
+/** By index; of two rows the later one counts. A follower that catches up writes tens of thousands into one frame. */
+function entryHeadsOf(frame: HeadsCopy | null): Map<number, RowHead> {
+  const heads = (frame?.heads ?? []).filter(({ kind }) => entryKindOf(kind) !== null);
+  return new Map(heads.map((head) => [head.index, head]));
 }
 
 /** For each place: where the last batch ends that follows it without a long gap. */
