@@ -324,7 +324,11 @@ function soleReason(
 ): string | null {
   const alone = soleHoldings(state, nodeId);
   const lost = alone.filter((place) => !goesOnEmpty(state, nodeId, place));
-  if (lost.length > 0) return `nobody else has ${namesOf(lost)}. Start it again. ${ways.lost}`;
+  const wait = areMoving(state, lost)
+    ? " They are being moved, which may show other copies: try again in a minute."
+    : "";
+  if (lost.length > 0)
+    return `nobody else has ${namesOf(lost)}.${wait} Start it again. ${ways.lost}`;
   if (alone.length === 0) return null;
   return `a recovery has let ${namesOf(alone)} go on without the records that only its folder has. Start it again, and it keeps them in set-aside/. Or keep the folder, and ${ways.recovered}: nothing that was written since is lost by that`;
 }

@@ -309,6 +309,18 @@ test("the last of two holders is not given up unasked when the other has a new d
   expect(await cluster.until(cluster.broker(1).cluster.removeNode(4))).toMatchObject(lastHolder);
 });
 
+test("a refused removal tells of a move that may show other copies, and only then", async () => {
+  for (const nodes of [[5, 4], [4]]) {
+    const { cluster } = await written(nodes);
+    for (const nodeId of [5, 4]) cluster.node(nodeId).crash();
+    await cluster.world.run(10_000);
+    must(await newDisk(cluster, 5));
+    const refusal = await cluster.until(cluster.broker(1).cluster.removeNode(4));
+    expect(refusal).toMatchObject(lastHolder);
+    expect(JSON.stringify(refusal).includes("try again in a minute")).toBe(nodes.length > 1);
+  }
+});
+
 test("the oldest holder is replaced unasked once the loss of another is repaired", async () => {
   const { cluster } = await written([5, 4, 3]);
   cluster.node(5).crash();
