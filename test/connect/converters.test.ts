@@ -255,6 +255,10 @@ test("where no converter is named, Kafka's envelope is read as one", async () =>
   });
 });
 
+test("plain text, read as JSON, is told its converter", async () => {
+  expect(await readValue("hello").catch(String)).toContain("such as StringConverter");
+});
+
 test.each<Record<string, string>>([{}, { "value.converter": "JsonSchemaConverter" }])(
   "by %j, a default stands for what is missing, not for a null",
   async (config) => {

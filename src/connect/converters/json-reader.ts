@@ -56,7 +56,8 @@ export function parseJson(text: string): unknown {
     const json: unknown = parseAnyNames(text);
     return exact.size === 0 ? json : withExact(json, exact, 0);
   } catch (thrown) {
-    throw thrown instanceof Mismatch ? thrown : new Mismatch("is not JSON");
+    if (thrown instanceof Mismatch) throw thrown;
+    throw new Mismatch("is not JSON. Name the converter that wrote it, such as StringConverter");
   }
 }
 
