@@ -14,6 +14,7 @@ import {
 } from "../../src/broker/broker.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { parseIsoTime } from "../../src/iso-time.ts";
+import { topicNameFault } from "../../src/legal-topic-name.ts";
 import { limits } from "../../src/limits.ts";
 import { decodeSchema, fieldsSchema } from "../contract/basic-schemas.ts";
 import { isolationSchema } from "../contract/isolation.ts";
@@ -266,6 +267,9 @@ export function unknownTopic(call: RouteContext, topic = call.topic): Refusal {
   const { services, context } = call;
   const refusal = services.broker.topics.describe(topic);
   if ("ok" in refusal && refusal.code !== "unknown_topic_or_partition") return refusal;
+  const fault = topicNameFault(topic);
+  if (fault !== null)
+    return refuse("unknown_topic_or_partition", `Such a topic cannot exist: ${fault}`);
   // A curl line would lack the key and the authority, which `rivulet` finds by itself.
   if ("ok" in refusal && context.request.headers["authorization"] !== undefined) return refusal;
   const quoted = JSON.stringify({ name: topic }).replaceAll("'", "\\u0027");

@@ -231,6 +231,12 @@ describe("a fetch loop", () => {
     expect(refused.detail).toContain("create it: curl");
   });
 
+  test("is not told to create a topic that cannot be", async () => {
+    const refused = await ask("poll", { topics: ["orders,refunds"] });
+    expect(refused.code).toBe("unknown_topic_or_partition");
+    expect(refused.detail).toContain("cannot exist: only a-z");
+  });
+
   test.each([
     ["nothing to read", {}],
     ["two ways to say it", { topics: ["orders"], pattern: "o.*" }],
