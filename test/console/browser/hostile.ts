@@ -2,7 +2,7 @@
 
 import { expect, test } from "bun:test";
 import { startBroker } from "../../../src/testing/index.ts";
-import { visit, type Visit } from "./visit.ts";
+import { ask, visit, type Visit } from "./visit.ts";
 
 const markup = `"'><img src=x onerror=alert(1)><a href=javascript:alert(2)>$(echo)\`echo\``;
 const attack = `${markup}</script><script>alert(3)</script><svg onload=alert(4)>{{7*7}}';echo owned;'/../?#%\\ ad\u200Bmin\u202E\u001B[2J\u009B\n`;
@@ -107,4 +107,16 @@ test("a long topic name leaves room for the other columns on a phone", async () 
   // On one line: it was broken within the word.
   const title = await tab.page.getByRole("button", { name: "Records/s" }).boundingBox();
   expect(title?.height).toBeLessThan(24);
+});
+
+test.each([360, 1101, 1280])("long names leave the list of topics %d px wide", async (width) => {
+  await using broker = await startBroker();
+  const topic = "company.division.orders.enriched.by-customer.europe-west.dead-letters";
+  await broker.createTopic(topic, { partitions: 12 });
+  await broker.send(topic, [{ value: "x", timestamp: Date.now() - 200_000 }]);
+  await ask(broker, `PATCH /v1/groups/${topic}.reader/offsets`, { topic, to: "earliest" });
+  await using tab = await visit(broker, "topics", { viewport: { width, height: 700 } });
+  await tab.sees("tbody", "3 min");
+  await tab.page.evaluate(() => document.fonts.ready);
+  expect(await tab.page.$eval(".page", (page) => page.scrollWidth - page.clientWidth)).toBe(0);
 });
