@@ -112,6 +112,9 @@ function parseOne(option: Option, text: string): unknown {
   if (option.choices?.includes(text) === false)
     return { wrong: `must be one of ${option.choices.join(", ")}, got "${text}"` };
   if (text === "") return { wrong: `needs a value: ${option.unit}` };
+  // It would make a folder of that name, and invite `rm -rf ~`.
+  if (option.unit === "DIR" && /^~(?:\/|$)/.test(text))
+    return { wrong: `must be a path in full: ~ is not expanded, got "${text}"` };
   return formFault(option, text) ?? text;
 }
 

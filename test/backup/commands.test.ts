@@ -245,6 +245,7 @@ test.each([
   ["backup lsit", 'Did you mean "backup list"'],
   ["backup gs://bucket", "s3://BUCKET"],
   ["backup s3://bucket", "AWS_ACCESS_KEY_ID is not set"],
+  ["backup ~/backups", "~ is not expanded"],
   ["backup prune ./x", "--keep TIME is needed"],
   ["restore ./x --until 2026-02-31T14:00Z", "--until must be like"],
   ["restore ./x --until 2026-03-01T14:00", "--until must be like"],

@@ -24,6 +24,7 @@ describe("a wrong command line ends with 2 and names the nearest word:", () => {
     ["start --stop-timeout-ms -1", "--stop-timeout-ms must be a whole number"],
     ["start --durability maybe", '--durability must be one of full, os, got "maybe"'],
     ["start --data", "--data needs a value: DIR"],
+    ["verify --data=~/rivulet", "--data must be a path in full: ~ is not expanded"],
     ["start --json=maybe", "--json must be true or false"],
     ["--data x start", "The command comes first"],
     ["consume t --from-beginning", "Did you mean --from earliest?"],
