@@ -296,3 +296,17 @@ test("a variable keeps the digits of a long", async () => {
   const body = '{"ksql":"SHOW VARIABLES;","sessionVariables":{"id":9007199254740993}}';
   expect(await (await post("/ksql", body)).text()).toContain('"9007199254740993"');
 });
+
+test.each(["/query", "/query-stream"])(
+  "an array of %s that a stop ends is whole JSON, with the error as its last item",
+  async (path) => {
+    const sql = "SELECT * FROM orders EMIT CHANGES;";
+    const closing = new AbortController();
+    using _ = stoppingAt(closing.signal);
+    const answer = await post(path, { sql }, "application/json");
+    closing.abort();
+    const items = (await answer.json()) as object[];
+    expect(JSON.stringify(items.at(-1))).toContain('"error_code":50300');
+  },
+  60_000,
+);

@@ -105,10 +105,11 @@ async function answerQuery(call: RouteContext, wanted: Form): Promise<HttpAnswer
         "This endpoint takes one SELECT or PRINT; other statements go to '/ksql'",
       );
     const form = kinds[0] === "print" ? printed : wanted;
-    return await scriptCall.stream(textsOf(script.run(timesAsTexts), { form, scriptCall }), {
+    const comma = { owed: "" };
+    return await scriptCall.stream(textsOf(script.run(timesAsTexts), { form, scriptCall, comma }), {
       type: form.type,
       idle: "\n",
-      broken: (why) => `${form.broken(why)}${form.isArray ? "]" : ""}\n`,
+      broken: (why) => `${comma.owed}${form.broken(why)}${form.isArray ? "]" : ""}\n`,
     });
   } catch (thrown) {
     const error = {
@@ -121,24 +122,25 @@ async function answerQuery(call: RouteContext, wanted: Form): Promise<HttpAnswer
   }
 }
 
-/** In an array each part is followed by ",\n" at once, for clients read it line by line; the last part is kept back for "]". */
+/** In an array each part is followed by ",\n" at once, for clients read it line by line; the last part is kept back for "]".
+ *  `comma.owed` must stand before whatever follows, also before an error that is not thrown here, as that of a stop. */
 async function* textsOf(
   events: AsyncIterable<SqlEvent>,
-  { form, scriptCall }: { form: Form; scriptCall: ScriptCall },
+  { form, scriptCall, comma }: { form: Form; scriptCall: ScriptCall; comma: { owed: string } },
 ): AsyncGenerator<string> {
   const { services } = scriptCall.call;
   const live = running.get(services) ?? new Map<string, ScriptCall>();
   running.set(services, live);
   const behind = form.isArray ? ",\n" : "\n";
   let head: Head | undefined;
-  let [isFirst, isOwed] = [true, false];
+  let isFirst = true;
   const joined = (parts: readonly (string | null)[]): string => {
     const texts = parts.filter((part) => part !== null);
     if (texts.length === 0) return "";
-    const before = isFirst ? (form.isArray ? "[" : "") : isOwed ? behind : "";
+    const before = isFirst ? (form.isArray ? "[" : "") : comma.owed;
     // Only where something surely follows.
     const isClosed = !form.isArray || (head!.reads !== "view" && form === messages);
-    [isFirst, isOwed] = [false, !isClosed];
+    [isFirst, comma.owed] = [false, isClosed ? "" : behind];
     return before + texts.join(behind) + (isClosed ? behind : "");
   };
   try {
@@ -152,9 +154,6 @@ async function* textsOf(
       else if (event.type === "done") done = event;
     }
     if (head !== undefined && form.isArray) yield `${form.end(head, done) ?? ""}]\n`;
-  } catch (thrown) {
-    if (isOwed) yield behind;
-    throw thrown;
   } finally {
     live.delete(head?.queryId ?? "");
   }
