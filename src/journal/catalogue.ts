@@ -303,10 +303,11 @@ export class Catalogue {
     });
   }
 
-  /** The last name of those that it was told to miss(). */
-  lastMissing(): string | undefined {
-    const last = `SELECT ${asBytes("name")} FROM missing_file ORDER BY name DESC LIMIT 1`;
-    return this.#db.all(last).map(([name]) => textOf(name))[0];
+  /** The names that it was told to miss(). */
+  missing(): string[] {
+    return this.#db
+      .all(`SELECT ${asBytes("name")} FROM missing_file`)
+      .map(([name]) => textOf(name));
   }
 
   /** Somebody took the files away, and may put them back: over newer ones, if their names were given again. */

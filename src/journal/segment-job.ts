@@ -63,7 +63,8 @@ const ownFile = ({ bytes }: LogSource): boolean => bytes >= ownFileBytes;
 /** Names order files by their job. */
 export const segmentName = (job: number, file: number): string =>
   `${String(job).padStart(10, "0")}-${file}`;
-export const jobOf = (name: string): number => Number.parseInt(name, 10);
+/** 0: segmentName() has not made it. A catalogue may know any name: earlier versions entered every `.db` file. */
+export const jobOf = (name: string): number => Number(/^(\d{10})-\d+$/.exec(name)?.[1] ?? 0);
 /** Of many logs; those with a file of their own are not merged. */
 export const isShared = (name: string): boolean => name.endsWith("-0");
 

@@ -85,8 +85,8 @@ export class SegmentKeeper {
   open(logs: readonly LivingLog[]): SegmentsFound {
     const found = this.#files.list();
     const known = this.#catalogue.files().map(({ name }) => name);
-    const lasts = [found.at(-1), known.at(-1), this.#catalogue.lastMissing()];
-    this.#nextJob = 1 + Math.max(...lasts.map((name) => jobOf(name ?? "0")));
+    const given = [...found, ...known, ...this.#catalogue.missing()];
+    this.#nextJob = 1 + given.reduce((last, name) => Math.max(last, jobOf(name)), 0);
     for (const { cleaned } of logs)
       this.#nextJob = Math.max(this.#nextJob, cleaned?.rewritten.job ?? 0);
     const [inFolder, inCatalogue] = [new Set(found), new Set(known)];

@@ -11,9 +11,11 @@ import { FileDisk } from "../../src/journal/file-disk.ts";
 import { recover } from "../../src/journal/recovery.ts";
 import { Unreadable } from "../../src/journal/segment-file.ts";
 import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
+import { openSqlite } from "../../src/journal/sqlite.ts";
 import { closeStore } from "../../src/journal/store.ts";
 import { walName } from "../../src/journal/wal.ts";
 import { openStorage } from "../../src/node/storage.ts";
+import type { LocalReplicaId } from "../../src/quantities.ts";
 import { systemWorld } from "../../src/world.ts";
 import { FolderJournal, until } from "./folder-journal.ts";
 
@@ -171,6 +173,35 @@ test.each(["catalogue.db", "0000000001-0 copy.db", "._0000000001-0.db"])(
     await bench.restart();
     expect(await bench.read(replica, 1)).toEqual(Array.from({ length: 160 }, (_, i) => i + 1));
     expect(readdirSync(join(bench.dir, "segments"))).toContain(name);
+  },
+  30_000,
+);
+
+test.each(["backup", "202701041200", "0000000NaN-0"])(
+  "a segment that an earlier version knew as %s does not spoil the names of later ones",
+  async (name) => {
+    await using bench = new FolderJournal({ fileRowsMax: 20 });
+    await bench.open();
+    const appendAndSeal = async (replica: LocalReplicaId): Promise<void> => {
+      const before = bench.journal.metrics()["files_sealed"];
+      await bench.append(replica, { count: 40 });
+      await until(() => bench.journal.metrics()["files_sealed"] > before);
+    };
+    await appendAndSeal(bench.create("a/0"));
+    await bench.journal.close();
+    const folder = join(bench.dir, "segments");
+    const [first] = new LibsqlFiles(folder).list();
+    renameSync(join(folder, `${first}.db`), join(folder, `${name}.db`));
+    const db = openSqlite(join(bench.dir, "catalogue.db"), "rw");
+    db.run("INSERT INTO missing_file VALUES (?)", [name]);
+    db.close();
+    await bench.open();
+    await bench.restart();
+    const replica = bench.create("b/0");
+    for (let round = 0; round < 3; round++) await appendAndSeal(replica);
+    await bench.restart();
+    expect(await bench.read(replica, 1)).toHaveLength(120);
+    expect(new LibsqlFiles(folder).list()).not.toContain(first);
   },
   30_000,
 );
