@@ -80,7 +80,7 @@ export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
       const transaction = { producerId, producerEpoch, version, serial: added.serial };
       return await groups.ask({ kind: "commitOffsets", ...commit, transaction }, { where });
     },
-    end: (request, where) => ask(parts, { kind: "end", ...request }, where),
+    end: (request, where) => end(parts, { kind: "end", ...request }, where),
     describe: (transactionalId, where) => ask(parts, { kind: "describe", transactionalId }, where),
     list: (where = "anywhere") => list(parts, where),
     coordinatorOf: (id) => coordinatorOf(parts, transactionsTopic, id),
@@ -95,6 +95,19 @@ export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
     },
     settleDoubt: (place, ruling) => settleDoubt(parts, place, ruling),
   };
+}
+
+/** In version 1 nothing in the request tells one transaction from the next. So it gets the serial of the open one before it is passed
+ *  on: it may arrive after this node has given it up, and its producer has gone on at another. */
+async function end(
+  parts: TransactionParts,
+  request: RequestOf<"end">,
+  where: Where = "anywhere",
+): Promise<AnswerOf<"end">> {
+  if (request.version === 2 || where === "here") return await ask(parts, request, where);
+  const open = await addPartitions(parts, { ...request, verifyOnly: true });
+  if (!open.ok && open.code !== "transaction_abortable") return open;
+  return await ask(parts, { ...request, serial: open.ok ? open.serial : noSerial });
 }
 
 /** At a mirror only a known producer's transaction is ended: in a copy that is still empty, the marker would take the offset of a record. */

@@ -72,6 +72,8 @@ interface Exchanges {
     request: Producer & {
       readonly outcome: "commit" | "abort";
       readonly version: TransactionVersion;
+      /** Of the transaction that is meant, -1: none was open. While another is open it is refused with concurrent_transactions. */
+      readonly serial?: number;
       /** The answer waits until every partition has its marker, a second at most. */
       readonly awaitMarkers?: boolean;
       /** Of atomic commits alone: what a later `begin` is told in place of beginning; "": nothing. */

@@ -186,8 +186,12 @@ export function end(
   at: Circumstances,
 ): Transition {
   if (before === undefined) return { answer: notCurrent(request, before) };
-  const { transactionalId, outcome, version, receipts = "" } = request;
+  const { transactionalId, outcome, version, receipts = "", serial = before.serial } = request;
   const ending = endingOf(before, request);
+  if (ending === "prepare" && serial !== before.serial) {
+    const detail = `Cannot ${outcome} a transaction of ${transactionalId}: another one has begun since`;
+    return { answer: refuse("concurrent_transactions", detail) };
+  }
   if (ending === "prepare")
     return ended(prepared(version === 1 ? before : { ...raised(before, at), receipts }, outcome));
   if (ending === "raise") return ended(completed(prepared(raised(before, at), outcome)));

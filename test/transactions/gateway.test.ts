@@ -1,6 +1,7 @@
 // A gateway that is cut off holds a request. Its client hangs up and goes on at another node; then the cut ends.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { verbs } from "../../src/broker/partition-verbs.ts";
 import type { RunningNode } from "../../src/node/node.ts";
 import { Security } from "../../src/security/security.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
@@ -52,6 +53,45 @@ test.each([
     must(await writer.end("commit"));
     await world.run(1_000);
     expect(await cluster.until(fetchOffset(broker, "g"))).toMatchObject({ offset: 2 });
+  },
+  30_000,
+);
+
+test.each([
+  ["commit", "first"],
+  ["abort", "first"],
+  ["commit", "repeated"],
+] as const)(
+  "an EndTxn (%s, %s) that is held up between two nodes does not end the next transaction",
+  async (outcome, which) => {
+    const cluster = await BrokerCluster.of(3);
+    must(await cluster.until(cluster.broker(1).topics.create({ name: topic })));
+    const { nodeId } = must(await cluster.until(cluster.broker(1).transactions.coordinatorOf("k")));
+    const [broker, gateway] = [cluster.broker(nodeId), cluster.broker((nodeId % 3) + 1)];
+    const of = { transactionalId: "k", version: 1 } as const;
+    const writer = new Writer((ask) => cluster.until(ask(broker)), of);
+    must(await writer.init());
+    must(await writer.commitOffset("g", 1));
+    if (which === "repeated") must(await writer.end(outcome));
+
+    const { run } = verbs.coordinate;
+    const link = Promise.withResolvers<void>();
+    let late: unknown;
+    using _ = spyOn(verbs.coordinate, "run").mockImplementation((...call) =>
+      late === undefined && Reflect.get(call[1].request, "kind") === "end"
+        ? (late = link.promise.then(() => run(...call)))
+        : run(...call),
+    );
+    const told = await cluster.until(
+      gateway.transactions.end({ ...of, ...writer.producer, outcome }),
+    );
+    expect(told).toMatchObject({ ok: false, sideEffects: "unknown" });
+    must(await writer.end(outcome));
+    must(await writer.commitOffset("g", 2));
+    link.resolve();
+    await cluster.until(Promise.resolve(late));
+    const described = await cluster.until(broker.transactions.describe("k"));
+    expect(described).toMatchObject({ status: "Ongoing" });
   },
   30_000,
 );
