@@ -1,7 +1,8 @@
-// The way into an operation of somebody else's API below /compat: its row, the caller, its right, its quota.
+// The way into an operation of somebody else's API below /compat: its row, the caller, its right, its quota, its audit.
 
 import { Fault, granted, stoppingFault } from "../../src/errors.ts";
 import type { HttpAnswer } from "../http/message.ts";
+import { auditIfChange } from "./audit-change.ts";
 import { authenticate, passwordOf } from "./authenticate.ts";
 import { answerOptions } from "./gate.ts";
 import { runRoute } from "./leaving.ts";
@@ -30,7 +31,11 @@ export async function answerCompat(
   const routes = table.filter(({ pattern }) => pattern.test(context.path)).map((one) => one.route);
   const method = context.request.method === "HEAD" ? "GET" : context.request.method;
   const route = routes.find((one) => one.method === method);
-  if (route !== undefined) return await runRoute(await open(services, context, route));
+  if (route !== undefined) {
+    const answer = await runRoute(await open(services, context, route));
+    auditIfChange({ services, context, route }, answer);
+    return answer;
+  }
   if (routes.length === 0) throw new Fault("not_found", notFound);
   const methods = routes.map((one) => one.method);
   if (method === "OPTIONS") return answerOptions(context, methods);

@@ -15,7 +15,6 @@ import { Fault, refusalOf, refuse, type Refusal } from "../../src/errors.ts";
 import { givenUp } from "../../src/leaving.ts";
 import { limits } from "../../src/limits.ts";
 import { withoutKeySecrets } from "../../src/security/api-keys.ts";
-import { changesSomething } from "../../src/security/audit.ts";
 import { Security } from "../../src/security/security.ts";
 import type { World } from "../../src/world.ts";
 import { RecordCodecs } from "../../src/registry/record-codecs.ts";
@@ -28,6 +27,7 @@ import { TimeSlices } from "../../src/time-slices.ts";
 import { TurnBudget } from "../../src/turn-budget.ts";
 import { accessRoutes } from "./access.ts";
 import { appRoutes } from "./apps.ts";
+import { auditIfChange } from "./audit-change.ts";
 import { authenticate } from "./authenticate.ts";
 import { blockRoute } from "./blocks.ts";
 import { isEndedRead, runRoute } from "./leaving.ts";
@@ -392,8 +392,7 @@ function answerRouted(services: Services, context: RequestContext, route: Route)
   const started = { id: route.id, startedAt: context.startedAt };
   const told = (outcome: Outcome): HttpAnswer => {
     const answer = finish(services, context, started, outcome);
-    if (services.security.mode !== "off" && answer.status < 300)
-      auditDone(services, context, route);
+    if (services.security.mode !== "off") auditIfChange({ services, context, route }, answer);
     return answer;
   };
   try {
@@ -413,16 +412,6 @@ function answerRouted(services: Services, context: RequestContext, route: Route)
 
 function refuseLevel({ broker }: Services, { method, path }: Route, since: number): Refusal | null {
   return broker.levels.refusal(`${method} ${path}`, since);
-}
-
-/** That it was allowed is in the audit log already; this says that it was done. */
-function auditDone(
-  { security }: Services,
-  { caller, path, search }: RequestContext,
-  route: Route,
-): void {
-  if (changesSomething(route.action) && route.auditsItself !== true)
-    security.audit.changed(caller, route.id, { method: route.method, path, query: search });
 }
 
 function handle(call: RouteContext | Refusal, told: (outcome: Outcome) => HttpAnswer): Answering {

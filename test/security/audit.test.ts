@@ -12,7 +12,12 @@ import { startSecureNode, type SecureNode } from "./secure-node.ts";
 interface Event {
   readonly type: string;
   readonly subject: string;
-  readonly data: { readonly count?: number; readonly lost?: number; readonly allowed?: boolean };
+  readonly data: {
+    readonly count?: number;
+    readonly lost?: number;
+    readonly allowed?: boolean;
+    readonly details?: { readonly method?: string; readonly path?: string };
+  };
 }
 
 /** All events, once one with this subject is among them. */
@@ -64,6 +69,30 @@ test("the topic tells who did what and by which rule, and nobody can change it",
     [`POST ${topic}/records`, { records: [{ value: "forged" }] }, 400],
   ] as const)
     expect((await node.send(node.security.localKey, line, body)).status, line).toBe(status);
+}, 30_000);
+
+test("what other products' APIs change is told once, and what they refuse is not", async () => {
+  await using node = await startSecureNode();
+  const [s2, streams] = ["/compat/s2/v1", "/compat/durable-streams/v1/stream"];
+  const { clusterId } = node.node.broker.status();
+  const changes: [line: string, body?: object][] = [
+    [`PUT ${s2}/basins/my-basin`, {}],
+    [`PUT ${s2}/streams/s`, {}],
+    [`PATCH ${s2}/streams/s`, { retention_policy: { age: 1 } }],
+    [`DELETE ${s2}/streams/s`],
+    [`PUT ${streams}/a`, []],
+    [`PUT ${streams}/__ds/subscriptions/s`, { type: "pull-wake", wake_stream: "a", pattern: "b" }],
+    [`POST ${streams}/__ds/subscriptions/s/streams`, { streams: ["c"] }],
+    [`POST /compat/rest-proxy/v3/clusters/${clusterId}/topics`, { topic_name: "t" }],
+    ["PUT /compat/registry/config", { compatibility: "NONE" }],
+  ];
+  for (const [line, body] of [...changes, [`DELETE ${s2}/streams/s`], [`GET ${s2}/streams`]])
+    await node.send(node.admin, line, body, { "s2-basin": "my-basin" });
+  await node.send(node.admin, "DELETE /v1/topics/t");
+  const told = (await eventsUpTo(node, "deleteTopic")).flatMap(({ data: { details } }) =>
+    details?.path?.startsWith("/compat") ? `${details.method} ${details.path}` : [],
+  );
+  expect(told).toEqual(changes.map(([line]) => line));
 }, 30_000);
 
 test("observing leaves topics open, and says what it would refuse", async () => {

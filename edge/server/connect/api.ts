@@ -30,14 +30,11 @@ const table = operations.map(([line, right, handle]) => {
     ...undeclared,
     bodies: { "application/json": null },
     async handle(http) {
-      const { caller, context, services } = http;
       // With the body of a PATCH, which names some offsets, a DELETE would reset all.
       if (method === "DELETE" && path.endsWith("/offsets")) granted(await refusedDeleteBody(http));
       const request = requestOf(http, pattern);
       const reply = await withConnectors(http, (connectors) => handle({ ...request, connectors }));
-      if (right === "alter_configs")
-        services.security.audit.changed(caller, route.id, { method, path: context.path });
-      return answer(context, reply);
+      return answer(http.context, reply);
     },
   };
   return { pattern, route };

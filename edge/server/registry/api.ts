@@ -7,7 +7,6 @@
 
 import { codes, Fault, granted } from "../../../src/errors.ts";
 import { RegistryError } from "../../../src/registry/errors.ts";
-import { changesSomething } from "../../../src/security/audit.ts";
 import type { HttpAnswer } from "../../http/message.ts";
 import { answerCompat, paramsOf, undeclared } from "../compat-route.ts";
 import type { RequestContext } from "../request-context.ts";
@@ -76,7 +75,7 @@ export async function answerRegistry(
 
 async function perform(
   http: RouteContext,
-  [, action, on, handle]: Operation,
+  [, , on, handle]: Operation,
   pattern: RegExp,
 ): Promise<HttpAnswer> {
   const { services, context } = http;
@@ -87,7 +86,6 @@ async function perform(
   );
   if (on === "subject") granted(http.forbiddenThroughout(resourceOf(call.scope)));
   const value = await handle(call);
-  if (changesSomething(action)) call.auditChange();
   if (value === null) return respond(context, { status: 204, type: null }, null);
   return respond(
     context,

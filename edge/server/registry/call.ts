@@ -75,17 +75,6 @@ export class RegistryCall {
     granted(this.http.forbidden(action, resourceOf(subject)));
   }
 
-  auditChange(): void {
-    const {
-      services: { security },
-      caller,
-      route,
-      context: { path, search },
-    } = this.http;
-    if (security.mode !== "off")
-      security.audit.changed(caller, route.id, { method: route.method, path, query: search });
-  }
-
   readonly shows = ({ subject }: { readonly subject: string }): boolean =>
     this.http.may("describe", resourceOf(subject));
 

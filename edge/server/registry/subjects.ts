@@ -18,6 +18,7 @@ import {
   noVersion,
   parseVersion,
 } from "../../../src/registry/versions.ts";
+import { auditChange } from "../audit-change.ts";
 import { versionJson, type Operation, type RegistryCall } from "./call.ts";
 
 export const subjectOperations: readonly Operation[] = [
@@ -104,7 +105,7 @@ async function retag(call: RegistryCall) {
 }
 
 async function registeredJson(call: RegistryCall, { registered, isNew, warning }: Registered) {
-  if (isNew) call.auditChange();
+  if (isNew) auditChange(call.http);
   if (warning !== undefined) call.http.setHeader("warning", `299 - "${warning}"`);
   if (!call.query.has("format")) return versionJson(registered);
   return await call.versionJson(await call.registry.current(), registered);

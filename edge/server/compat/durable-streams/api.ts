@@ -6,6 +6,7 @@ import { checkedPath, topicOf } from "../../../../src/durable-streams/names.ts";
 import { Rejection, statuses } from "../../../../src/durable-streams/rejection.ts";
 import { codes, Fault, granted } from "../../../../src/errors.ts";
 import type { HttpAnswer } from "../../../http/message.ts";
+import { auditChange } from "../../audit-change.ts";
 import { answerCompat, undeclared } from "../../compat-route.ts";
 import type { RequestContext } from "../../request-context.ts";
 import { respond } from "../../response-headers.ts";
@@ -95,8 +96,7 @@ function withoutWakeToken(context: RequestContext): RequestContext {
   return Object.assign(context, { headers });
 }
 
-async function run(http: RouteContext, [line, right, handle]: Operation, pattern: RegExp) {
-  const { broker, security } = http.services;
+async function run(http: RouteContext, [, right, handle]: Operation, pattern: RegExp) {
   const named = pattern.exec(http.context.path)?.groups ?? {};
   const path = named["path"] === undefined ? "" : checkedPath(decoded(named["path"]));
   const id = named["id"] === undefined ? "" : subscriptions.checkedId(decoded(named["id"]));
@@ -104,13 +104,11 @@ async function run(http: RouteContext, [line, right, handle]: Operation, pattern
     const type = id === "" ? "topic" : "group";
     granted(http.forbiddenThroughout({ type, name: id === "" ? topicOf(path) : id }));
   }
-  granted(broker.levels.refusal("Durable Streams", 3));
+  granted(http.services.broker.levels.refusal("Durable Streams", 3));
   const durable = await nodePart(http.services, "durableStreams")();
   const answer = await handle({ http, durable, path, id });
-  if (/^(?:PUT|DELETE) /.test(line)) {
-    const { request, path: asked } = http.context;
-    security.audit.changed(http.caller, http.route.id, { method: request.method, path: asked });
-  }
+  // A subscription is changed by the right to read.
+  if (http.route.mayUndo === true && handle !== subscriptions.claim) auditChange(http);
   return answer;
 }
 

@@ -6,7 +6,6 @@
 
 import type { Action } from "../../../../src/authorize.ts";
 import { Fault, granted } from "../../../../src/errors.ts";
-import { changesSomething } from "../../../../src/security/audit.ts";
 import type { HttpAnswer } from "../../../http/message.ts";
 import { paramsOf, undeclared, type CompatApi } from "../../compat-route.ts";
 import type { RouteContext } from "../../route-context.ts";
@@ -74,18 +73,13 @@ async function perform(
   [, action, on, handle]: Operation,
   pattern: RegExp,
 ): Promise<HttpAnswer> {
-  const { context, services, caller, route } = opened;
+  const { context } = opened;
   if (action === "read" || action === "write") checkDeliberate(opened);
   const params = paramsOf(context.path, pattern);
   const http = on === "topic" || on === "group" ? about(opened, on, params[on]) : opened;
   // Before the body is charged: else one that is larger than a second's quota could never be written.
   if (action === "write") granted(await throttle(http, "producer_byte_rate"));
-  const answer = await handle({ http, params, query: new URLSearchParams(context.search) });
-  if (changesSomething(action) && services.security.mode !== "off") {
-    const { path, search: query } = context;
-    services.security.audit.changed(caller, route.id, { method: route.method, path, query });
-  }
-  return answer;
+  return await handle({ http, params, query: new URLSearchParams(context.search) });
 }
 
 /** The call about one topic or group. Throws unless the caller has its operation's right on it. */
