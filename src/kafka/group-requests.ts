@@ -46,9 +46,9 @@ export async function askInRebalance<K extends "joinGroup" | "syncGroup">(
 export function auditMove(
   { services, caller }: Call,
   groupId: string,
-  names: readonly string[],
+  moved: readonly { readonly topic: string }[],
 ): void {
-  const topics = names.slice(0, 20).map((name) => name.slice(0, 255));
+  const topics = moved.slice(0, 20).map(({ topic }) => topic.slice(0, 255));
   if (topics.length > 0) services.security.audit.movedOffsets(caller, groupId, { topics });
 }
 

@@ -268,6 +268,19 @@ test.each([
   ]);
 });
 
+test("so is a transaction's commit from outside a group, which its members do not hinder", async () => {
+  const [transactionalId, groupId] = ["x-outsider", "x-moved"];
+  const who = granted(
+    await broker.transactions.init({ transactionalId, timeoutMs: 60_000, current: null }),
+  );
+  using moved = spyOn(security.audit, "movedOffsets");
+  const more = { ...who, transactionalId, groupId, memberId: "" };
+  await admin.ask({ ...asked("TxnOffsetCommit", more), version: 5 });
+  expect(moved.mock.calls).toMatchObject([
+    [{ principal: "User:admin" }, groupId, { topics: ["x"] }],
+  ]);
+});
+
 test("a transaction takes no internal topic, which would get its marker", async () => {
   const { transactions } = broker;
   const transactionalId = "x-internal";

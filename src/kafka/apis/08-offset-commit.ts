@@ -41,22 +41,14 @@ export const offsetCommit = api({
     }),
   },
   handle: (request, call) =>
-    answerCommit(request, call, async (commit) => {
-      const answer = await call.services.groups.ask({
+    answerCommit(request, call, (commit) =>
+      call.services.groups.ask({
         kind: "commitOffsets",
         ...commit,
         knowsEpochs: call.version >= 9,
         retentionMs: request.retentionTimeMs,
-      });
-      // Without a generation it is no member, whatever it calls itself.
-      if (answer.ok && commit.generation < 0)
-        auditMove(
-          call,
-          commit.groupId,
-          commit.topics.map(({ topic }) => topic),
-        );
-      return answer;
-    }),
+      }),
+    ),
 });
 
 interface CommitRequest {
@@ -90,6 +82,8 @@ export async function answerCommit(
   const answer = mayCommit
     ? await commit({ ...who, topics: found.filter((one) => "partitions" in one) })
     : { ok: true as const, topics: [] };
+  // Without a generation it is no member, whatever it calls itself.
+  if (answer.ok && who.generation < 0) auditMove(call, groupId, answer.topics);
   let [at, next] = [0, 0];
   return {
     topics: await budget.each(topics, async (one) => {

@@ -61,14 +61,10 @@ export const alterShareGroupOffsets = api({
     });
     const set = await (await broker.shares()).setOffsets(groupId, [...offsets.values()]);
     if (!set.ok) return { errorCode: groupErrorCode(set), errorMessage: set.detail, responses: [] };
-    const moved = responses.filter(({ partitions }) =>
-      partitions.some((one) => one.errorCode === 0),
+    const moved = responses.flatMap(({ topicName: topic, partitions }) =>
+      partitions.some((one) => one.errorCode === 0) ? { topic } : [],
     );
-    auditMove(
-      call,
-      groupId,
-      moved.map(({ topicName }) => topicName),
-    );
+    auditMove(call, groupId, moved);
     return { errorCode: 0, responses };
   },
 });
