@@ -3,6 +3,7 @@
 // Promise: a request whose fate is unknown is sent again only where that changes nothing. Left to others: what is decided
 // (src/transactions), markers (transaction-markers.ts).
 
+import { isInternalTopic } from "../cluster/topic-names.ts";
 import { refuseMirrored } from "../cluster/topic-owner.ts";
 import { refuse, type Done, type Refusal } from "../errors.ts";
 import type { Levels } from "../levels.ts";
@@ -34,6 +35,7 @@ import {
 } from "./coordinators.ts";
 import type { PartitionLog } from "./partition-log.ts";
 import { verbs } from "./partition-verbs.ts";
+import { ownRecords } from "./produce.ts";
 import type {
   AddedPartitions,
   ListedTransaction,
@@ -87,6 +89,7 @@ export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
     async writeMarker({ topic, partition }, marker, where) {
       if (marker.producerId < 0 || marker.producerEpoch < 0)
         return refuse("invalid_request", "A marker needs a producer id and an epoch of 0 or more");
+      if (isInternalTopic(topic) && topic !== offsetsTopic) return ownRecords(topic);
       const log = parts.topics.logOf(topic, partition);
       if ("ok" in log) return log;
       const refusal =

@@ -73,7 +73,7 @@ export interface TransactionVerbs {
     transactionalId: string,
   ): Promise<{ readonly ok: true; readonly nodeId: number } | Refusal>;
   /** An administrator ends what a producer has open in one partition, whatever its coordinator knows (KIP-664). Refuses
-   *  invalid_producer_epoch, transaction_coordinator_fenced, and as appends do. */
+   *  invalid_producer_epoch, transaction_coordinator_fenced, and as appends do. Of the internal topics only that of offsets has transactions. */
   writeMarker(
     place: TopicPartition,
     marker: Omit<TransactionMarker, "serial">,

@@ -281,6 +281,17 @@ test("so is a transaction's commit from outside a group, which its members do no
   ]);
 });
 
+test.each([
+  ["__audit_log", 17],
+  ["__transaction_state", 17],
+  ["__consumer_offsets", 0],
+])("an administrator's marker for %s is answered with %i", async (name, errorCode) => {
+  const markers = [{ topics: [{ name, partitionIndexes: [0] }] }];
+  expect(await admin.ask(asked("WriteTxnMarkers", { markers }))).toMatchObject({
+    markers: [{ topics: [{ partitions: [{ errorCode }] }] }],
+  });
+});
+
 test("a transaction takes no internal topic, which would get its marker", async () => {
   const { transactions } = broker;
   const transactionalId = "x-internal";
