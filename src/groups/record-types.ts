@@ -123,8 +123,7 @@ export const recordTypes = {
       ),
       /** A member over HTTP may ask for a shorter session than the group's; -1: it did not. */
       sessionTimeoutMs: int32({ tag: 10_000, default: -1 }),
-      /** Its pattern finds no topic whose name begins with `__`: a fetch loop would read its own commits for ever.
-       *  Set for all members that poll over HTTP and no others: a commit tells them by it. */
+      /** Its pattern finds no topic whose name begins with `__`: a fetch loop would read its own commits for ever. */
       skipsInternalTopics: bool({ tag: 10_001 }),
       /** Its pattern finds these, but it has no right to them. */
       forbiddenTopics: list(string(), { tag: 10_002 }),
