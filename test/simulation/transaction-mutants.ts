@@ -528,4 +528,18 @@ export const transactionMutants: readonly Mutant[] = [
     replace: "earlier",
     test: "test/transactions/damage-model.test.ts",
   },
+  {
+    id: "transactions: a late end meets the next transaction",
+    file: "src/transactions/transitions.ts",
+    find: "serial !== before.serial",
+    replace: "false",
+    test: "test/transactions/gateway.test.ts",
+  },
+  {
+    id: "transactions: a repeated end names no transaction",
+    file: "src/broker/transaction-service.ts",
+    find: "open.ok ? open.serial : noSerial",
+    replace: "open.ok ? open.serial : undefined",
+    test: "test/transactions/gateway.test.ts",
+  },
 ];
