@@ -1,14 +1,15 @@
 // Changes of configuration take effect here: when they are applied, not when they are appended (etcd's model, thesis 4
 // with three guards: one pending change, no campaign over unapplied ones, and the leader leaves a joint one itself).
 //
-// Promise: after a change the leader recounts what is committed, probes new members at once, and stops handing over to
-// somebody who left. A removed leader steps down when told to. Left to others: working out the new configuration
-// (confchange.ts).
+// Promise: after a change the leader recounts what is committed and which reads are confirmed, probes new members at once, and
+// stops handing over to somebody who left. A removed leader steps down when told to. Left to others: working out the new
+// configuration (confchange.ts).
 
 import { applyChange, leaveJointChange, type Changed } from "./confchange.ts";
 import { bug } from "./bug.ts";
 import { becomeFollower } from "./election.ts";
 import { propose } from "./proposals.ts";
+import { answerConfirmedReads } from "./reads.ts";
 import { maybeCommit, ownEntry } from "./replication.ts";
 import { broadcastAppend, broadcastNewEntries } from "./sending.ts";
 import { voterIds } from "./quorum.ts";
@@ -36,6 +37,7 @@ export function switchTo<P>(core: Core<P>, changed: Changed): ConfState {
   // A smaller quorum may have committed more; otherwise new members need not wait for a heartbeat.
   if (maybeCommit(core)) broadcastAppend(core);
   else broadcastNewEntries(core);
+  answerConfirmedReads(core);
   const voters = voterIds(changed.configuration.voters);
   if (!voters.includes(core.leadTransferee)) core.leadTransferee = 0;
   return state;

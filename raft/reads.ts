@@ -45,6 +45,11 @@ function needsNoQuorum<P>(core: Core<P>): boolean {
 export function confirmReads<P>(core: Core<P>, message: Message<P>): void {
   if (message.context === 0) return;
   core.reads.acknowledge(message.from, message.context);
+  answerConfirmedReads(core);
+}
+
+/** After an acknowledgement, or a change of the voters: a leader that is left alone hears no further one. */
+export function answerConfirmedReads<P>(core: Core<P>): void {
   for (const read of core.reads.takeConfirmed(core.tracker.configuration.voters)) {
     answer(core, read.message, read.index);
   }

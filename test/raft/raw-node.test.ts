@@ -267,6 +267,19 @@ describe("reads", () => {
     expect(node.ready().readStates.map(({ index }) => index)).toEqual([4]);
   });
 
+  test("that wait are answered when the leader becomes the only member", () => {
+    const storage = storageOf({ ...noMembers, voters: [1, 2] });
+    const leader = leaderOf(storage);
+    leader.proposeConfChange({ transition: "auto", steps: [{ type: "remove", id: 2 }] });
+    drive(leader, storage);
+    leader.readIndex();
+    leader.step(from(2, "MsgAppResp", { term: 2, index: 3 }));
+    const { readStates, messages } = leader.ready();
+    expect(readStates).toEqual([]);
+    leader.applyConfChange(messages.find(({ to }) => to === applyThread)!.entries[0]);
+    expect(leader.ready().readStates.map(({ index }) => index)).toEqual([2]);
+  });
+
   test("are forwarded by a follower, refused without a leader, and numbered anew after a restart", () => {
     const node = nodeOn(storageOf(three));
     expect(node.readIndex()).toEqual({ ok: false });
