@@ -6,6 +6,7 @@
 // share the budget of catch-up.ts. At any doubt nothing is sent and nobody is told: the leader notices that its learner gets
 // nothing. The replica's core has no part in it.
 
+import { lengthOf } from "../bytes/join.ts";
 import type { Journal, ReadResult } from "../journal/journal.ts";
 import { logIndex, type LocalReplicaId } from "../quantities.ts";
 import { readForFollower, type CatchUp } from "./catch-up.ts";
@@ -98,7 +99,7 @@ export class Relays {
       packet.release?.();
       return false;
     }
-    const bytes = packet.body.reduce((total, piece) => total + piece.length, 0);
+    const bytes = lengthOf(packet.body);
     const hasLeft = this.#parts.sender.sendRelayed(append.to, encodeRelayed(append.from, packet));
     if (hasLeft) this.counters.bytes += bytes;
     return hasLeft;

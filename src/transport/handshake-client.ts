@@ -55,7 +55,7 @@ export async function shakeHands(
     (who.purpose === "join" ? auth.check(shown) : auth.checkMember(who.to, shown)) ??
     misfitRefusal(who, answer);
   if (refused !== null) throw new Fault(refused.code, refused.detail, refused);
-  const session = Buffer.from(answer.session).toString("hex");
+  const session = answer.session.toHex();
   return {
     answer,
     transcript,

@@ -8,6 +8,7 @@
 // (false), so that the leader probes instead of waiting. Left to others: lanes themselves (transport).
 
 import type { Message, MessageType } from "../../../raft/types.ts";
+import { lengthOf } from "../../bytes/join.ts";
 import type { Lane, OutPacket } from "../../transport/transport.ts";
 import type { CatchUp } from "../catch-up.ts";
 import { nodeOf } from "../identity.ts";
@@ -69,7 +70,7 @@ export class MessageSender {
   }
 
   #counted(node: number, packet: OutPacket): OutPacket {
-    const bytes = packet.body.reduce((sum, part) => sum + part.length, 0);
+    const bytes = lengthOf(packet.body);
     const left = this.#catchUp.sending(node, bytes);
     return {
       ...packet,
