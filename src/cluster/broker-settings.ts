@@ -311,6 +311,12 @@ export function parseBrokerSettings(
     values[name] = parsed.value;
   }
   const settings = typed(values);
+  // As in Kafka. Elsewhere 0 often means "for ever".
+  if (settings.topicDefaults["retention.ms"] === "0") {
+    const detail =
+      "A log.retention.ms, .minutes or .hours of 0 would delete all records at once; -1 keeps them";
+    return refuse("invalid_config", detail);
+  }
   const { sessionTimeoutMsMin: min, sessionTimeoutMsMax: max } = settings.groups;
   if (min <= max) return { ok: true, settings };
   const detail = `group.min.session.timeout.ms (${min}) must not be above group.max.session.timeout.ms (${max})`;
@@ -343,12 +349,9 @@ function parseSetting(name: string, text: string): ParsedValue {
 
 /** The synonym's value in the topic config's unit. A negative number has no unit (-1: unbounded). */
 function parseSynonym({ config, synonym }: SynonymOf, text: string): ParsedValue {
-  const whole = synonym.scale === 1 ? checkValue(config, text) : parseValue(text, { type: "int" });
+  if (synonym.scale === 1) return checkValue(config, text);
+  const whole = parseValue(text, { type: "int" });
   if (!whole.ok) return whole;
-  // As in Kafka. Elsewhere 0 often means "for ever", and here it would empty every topic.
-  if (config.name === "retention.ms" && whole.value === "0")
-    return { ok: false, fault: "must not be 0, which deletes all records at once; -1 keeps them" };
-  if (synonym.scale === 1) return whole;
   const n = Number(whole.value);
   return checkValue(config, String(n < 0 ? n : n * synonym.scale));
 }

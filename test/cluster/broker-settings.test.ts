@@ -46,7 +46,7 @@ test("a synonym becomes the default of its topic config, in the config's unit", 
 
 test("of several synonyms the finest unit wins, as in Kafka", () => {
   const given = {
-    "log.retention.hours": "1",
+    "log.retention.hours": "0",
     "log.retention.ms": "5",
     "log.retention.minutes": "9",
   };
