@@ -57,6 +57,10 @@ test.each([
   },
 );
 
+test("the refusal of a stranger names certificates too, since an unfit one counts as none", () => {
+  expect(open().ask).toThrow("--client-ca");
+});
+
 test("a connection keeps its principal and mechanism", async () => {
   const [other, changed] = [open(), open()];
   for (const one of [other, changed]) await one.logIn("ann");

@@ -116,7 +116,7 @@ export class Session {
     if (security.mode === "off" || api.beforeLogin) return;
     if (this.#login !== null || this.isShutOut)
       throw new ConnectionEnd(
-        "The client has not logged in: it needs security.protocol=SASL_SSL and a credential",
+        "The client has not logged in: it needs security.protocol=SASL_SSL and a credential, or a valid client certificate of --client-ca",
       );
     if (this.leftMs === 0 && !wasHeldBack)
       throw new ConnectionEnd("The client did not log in again before its session ended");
