@@ -456,7 +456,6 @@ export interface RecordVerbs extends FollowingVerbs, OnlineVerbs {
   producers(
     topic: string,
     partition: number,
-    where?: Where,
   ): Promise<{ readonly ok: true; readonly producers: readonly KnownProducer[] } | Refusal>;
   /** Moves the log start to `before` (-1: the high watermark). Without a majority it refuses after ten seconds, with
    *  storage_full where a replica's disk is; the start may still move. */

@@ -14,7 +14,6 @@ import type {
   ReplicaAge,
   SeenOffsets,
   WantedOffset,
-  Where,
 } from "./broker.ts";
 import { readEnd, type Freshness, type PartitionBounds as LogBounds } from "../partition/append.ts";
 import type { KnownProducer } from "../partition/producers.ts";
@@ -101,11 +100,10 @@ export class Offsets {
   async producers(
     name: string,
     partition: number,
-    where?: Where,
   ): Promise<{ readonly ok: true; readonly producers: readonly KnownProducer[] } | Refusal> {
     const log = this.#parts.topics.logOf(name, partition);
     if ("ok" in log) return log;
-    return (await log.admits(where)) ?? (await log.atLeader(verbs.producers, {}));
+    return await log.atLeader(verbs.producers, {});
   }
 
   async deleteRecords(

@@ -93,8 +93,7 @@ export function recordVerbs(parts: BrokerParts): RecordVerbs {
     bounds: (topic, partitions) => offsets.bounds(topic, partitions),
     currentBounds: (topic, partitions, consistency, seen) =>
       offsets.currentBounds(topic, partitions, consistency, seen),
-    producers: (topic, partition, where) =>
-      shutdown.whileOpen(() => offsets.producers(topic, partition, where)),
+    producers: (topic, partition) => shutdown.whileOpen(() => offsets.producers(topic, partition)),
     deleteRecords: (topic, partition, before) =>
       shutdown.whileOpen(
         async () =>

@@ -80,8 +80,9 @@ export class Records {
     return best;
   }
 
+  /** At any node: Kafka's followers answer too, and `find-hanging --broker-id` fails at the first refusal. */
   producers(topic: string, partition: number) {
-    return this.#records.producers(topic, partition, this.#where);
+    return this.#records.producers(topic, partition);
   }
 }
 

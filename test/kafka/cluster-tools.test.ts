@@ -132,6 +132,18 @@ test("producers of a partition are told with their last sequence", async () => {
   });
 });
 
+test("followers tell a partition's producers too: find-hanging --broker-id asks one node about all its replicas", async () => {
+  await using cluster = await startCluster();
+  await cluster.createTopic("orders");
+  await cluster.send("orders", { value: "first" });
+  const body = { topics: [{ name: "orders", partitionIndexes: [0] }] };
+  for (const { kafka } of cluster.nodes) {
+    await using client = await WireClient.connect(kafka);
+    const answer = await client.ask({ name: "DescribeProducers", version: 0, body });
+    expect(partitionsIn(answer, "topics")).toMatchObject([{ errorCode: 0 }]);
+  }
+}, 30_000);
+
 test("without a controller, changes of metadata time out, which Streams and Connect try again", async () => {
   await using cluster = await startCluster();
   await cluster.createTopic("orders");
