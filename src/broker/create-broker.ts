@@ -73,7 +73,7 @@ import { Compaction, type CompactionParts } from "./compaction.ts";
 import type { RegistryParts } from "./registry/lazy-registry.ts";
 import { DeletionConfirmer } from "./deletion-confirmer.ts";
 import { Retention, type RetentionParts } from "./retention.ts";
-import { startTiering, type BrokerTier } from "./tiering.ts";
+import { noTierWarning, startTiering, type BrokerTier } from "./tiering.ts";
 import { TopicAdmin } from "./topic-admin.ts";
 import { Sessions } from "./sessions.ts";
 import { Stats } from "./stats.ts";
@@ -356,6 +356,7 @@ async function build(needs: BuildNeeds): Promise<{
     warnings: () => [
       ...holdWarnings({ controller, isHeld }),
       ...needs.defaults.warnings(),
+      ...(tier ? [] : noTierWarning(controller.state)),
       ...(access?.warnings?.() ?? []),
     ],
     cluster,

@@ -25,10 +25,22 @@ export async function startTiering(parts: Parts, tier?: BrokerTier): Promise<Tie
   return (await import("./tier-rounds.ts")).startRounds(parts, tier);
 }
 
+/** For a node without --tier. It has no rounds that could fail, so nothing else tells why its disk fills. Cost: every topic. */
+export function noTierWarning(state: ClusterState): readonly string[] {
+  const [first, ...more] = tieredNames(state);
+  if (first === undefined) return [];
+  const others = more.length === 0 ? "" : ` and ${more.length} more`;
+  return [
+    `this node was started without --tier, so it neither uploads nor reads tiered records: ${first}${others}`,
+  ];
+}
+
+const tieredNames = (state: ClusterState): string[] =>
+  state.names.filter((name) => state.topic(name)!.configs["remote.storage.enable"] === "true");
+
 const tieredLogIds = (state: ClusterState): string[] =>
-  state.names.flatMap((name) => {
-    const { topicId, configs, assignments } = state.topic(name)!;
-    if (configs["remote.storage.enable"] !== "true") return [];
+  tieredNames(state).flatMap((name) => {
+    const { topicId, assignments } = state.topic(name)!;
     return assignments.map((_, partition) => logIdOf({ topicId, partition }));
   });
 

@@ -328,8 +328,10 @@ test("turning it off takes a second word, and it can be turned on again", () => 
 
 test("a node without --tier says so, and calls no tiered record deleted", () => {
   using site = evicted();
+  expect(site.broker.warnings()).toEqual([]);
   site.hasTier = false;
   site.restartAll();
+  expect(site.broker.warnings()).toEqual([expect.stringMatching(/without --tier.*: t$/)]);
   expect(site.offset("earliest")).toBe(0);
   expect(firstRead(site)).toMatchObject({
     ...unavailable,
