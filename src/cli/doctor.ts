@@ -111,14 +111,31 @@ async function checkNode(target: Target | null): Promise<readonly CheckResult[]>
       "Start it. If it runs, look at its firewall and its --advertise-http, which with TLS needs a name in its certificate";
     return [resultOf({ check: "ready", found: ready.why.split("\n")[0] }, ["fail", advice])];
   }
-  const { reason } = JSON.parse(ready.text) as { readonly reason: string | null };
-  const state = resultOf(
-    { check: "ready", found: reason ?? `at ${target?.url}` },
-    reason === null ? null : ["fail", "See NodeNotReady at /docs/alerts"],
-  );
-  if (page.ok) return [state, ...checkMetrics(readPage(page.text))];
+  const told = checkReady(ready.text, target);
+  if (page.ok) return [...told, ...checkMetrics(readPage(page.text))];
   const advice = "Use an API key that may describe the cluster: local.key opens only its own node";
-  return [state, resultOf({ check: "metrics", found: page.why.split("\n")[0] }, ["warn", advice])];
+  return [
+    ...told,
+    resultOf({ check: "metrics", found: page.why.split("\n")[0] }, ["warn", advice]),
+  ];
+}
+
+function checkReady(answer: string, target: Target | null): readonly CheckResult[] {
+  const { reason, warnings } = JSON.parse(answer) as {
+    readonly reason: string | null;
+    readonly warnings: unknown;
+  };
+  return [
+    resultOf(
+      { check: "ready", found: reason ?? `at ${target?.url}` },
+      reason === null ? null : ["fail", "See NodeNotReady at /docs/alerts"],
+    ),
+    ...(Array.isArray(warnings) ? warnings : []).map((one): CheckResult => ({
+      check: "status",
+      verdict: "warn",
+      found: String(one),
+    })),
+  ];
 }
 
 function checkPorts({ kafka, peer }: VisitedNode): Promise<readonly CheckResult[]> {

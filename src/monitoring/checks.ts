@@ -8,7 +8,7 @@ export interface CheckResult {
   readonly check: string;
   readonly verdict: "ok" | "warn" | "fail";
   readonly found: string;
-  /** What to do; left out when it is well. */
+  /** What to do; left out when it is well, and for a warning in the node's own words. */
   readonly advice?: string;
 }
 

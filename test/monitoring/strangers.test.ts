@@ -37,6 +37,24 @@ test("a key that was given for https goes to no node in plain text", () => {
   ]).toEqual(["key", "key", undefined, undefined]);
 });
 
+test("the doctor passes a node's warnings on, without their control characters", async () => {
+  const answer = {
+    nodeId: 2,
+    nodes: [node],
+    items: [],
+    reason: null,
+    warnings: ["cleanup is held\x1b[2J"],
+  };
+  using server = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: () => Response.json(answer),
+  });
+  const { out } = await runLine(`doctor --url ${server.url.origin}`);
+  expect(out).toMatch(/^WARN +node 2 +status +cleanup is held/m);
+  expect(out).not.toContain("\x1b");
+});
+
 test.each([
   [503, "<html>No backend</html>"],
   [200, "null"],
