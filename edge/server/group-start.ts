@@ -37,6 +37,13 @@ export async function placeNew(call: RouteContext, member: GroupMember): Promise
   if (unset.length === 0) return null;
   if (from === "none") return noOffset(call.group, unset[0]);
   const begun = (await Promise.all(unset.map((one) => beginnings(call, one, from)))).flat();
+  if (from === "latest") {
+    // A repeat may have overtaken this request: a later end would pass over records that it has handed out.
+    const again = await fetchOffsets(call, unset);
+    if (!again.ok) return again;
+    const stored = again.topics.flatMap(({ partitions }) => partitions);
+    if (stored.some(({ offset }) => offset >= 0)) return await placeNew(call, member);
+  }
   member.place(begun);
   return await member.speak();
 }
