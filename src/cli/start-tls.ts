@@ -14,7 +14,7 @@ import type { NodeOptions } from "../node/node.ts";
 import { advertisedHttp, type PeerOptions } from "../node/peering.ts";
 import type { Options } from "../options/table.ts";
 import { CertificateFiles } from "../tls/certificate-files.ts";
-import { fingerprintOf, hasNames, mayShareAuthority } from "../tls/certificate.ts";
+import { fingerprintOf, hasNames, isSelfSigned, mayShareAuthority } from "../tls/certificate.ts";
 import { parseInvitation, type Invitation } from "../tls/invitation.ts";
 import { fetchAuthority, fetchTrusting } from "../tls/trust.ts";
 import { systemWorld as world } from "../world.ts";
@@ -144,8 +144,9 @@ async function authorityOf(
 ): Promise<string | null> {
   const own = readOrNull(authorityFile(dir));
   if (own !== null) {
-    const fingerprint = fingerprintIn(dir, own);
-    if (invitation === null || invitation.fingerprint === fingerprint) return own;
+    if (!isSelfSigned(own))
+      throw new Failure(`${authorityFile(dir)} is damaged: copy it from another node or a client`);
+    if (invitation === null || invitation.fingerprint === fingerprintOf(own)) return own;
     throw new Failure(
       `Cannot join: ${dir} belongs to another cluster than the invitation. Move it aside and keep it, for its records are in no other. Start with an empty folder.\nBut if it is a member, and the authority was replaced since: start it as it is, without the invitation`,
     );
@@ -155,16 +156,6 @@ async function authorityOf(
   return await withPatience({ ...joining, urls: [origin] }, () =>
     fetchAuthority(origin, invitation.fingerprint),
   );
-}
-
-function fingerprintIn(dir: string, pem: string): string {
-  try {
-    return fingerprintOf(pem);
-  } catch (cause) {
-    throw new Failure(`${authorityFile(dir)} is damaged: copy it from another node or a client`, {
-      cause,
-    });
-  }
 }
 
 /** Every name under which a client or a peer may call this node. */

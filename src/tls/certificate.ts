@@ -5,9 +5,19 @@ import { isIP } from "node:net";
 import { certificatesIn } from "../certificate-chain.ts";
 import { keyFits } from "../transport/peer-auth.ts";
 
-/** "sha256:" and 64 hexadecimal digits. Throws for a text that is no certificate, as all here do but pairFault(). */
+/** "sha256:" and 64 hexadecimal digits. Throws for a text that is no certificate, as all here do but isSelfSigned() and pairFault(). */
 export function fingerprintOf(pem: string): string {
   return `sha256:${createHash("sha256").update(new X509Certificate(pem).raw).digest("hex")}`;
+}
+
+/** Whether it bears the signature of its own key, which any flipped bit breaks. Never throws. */
+export function isSelfSigned(pem: string): boolean {
+  try {
+    const certificate = new X509Certificate(pem);
+    return certificate.verify(certificate.publicKey);
+  } catch {
+    return false;
+  }
 }
 
 /** Of the certificate that the cluster's authority issues to that node. */

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { X509Certificate } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { connect } from "../../edge/client/client.ts";
 import { parseAddress } from "../../src/address.ts";
@@ -99,6 +100,16 @@ test("--secure: the owner and a colleague get in, a stranger does not, and a res
   const [, seconds] = /^rivulet_tls_certificate_expires_seconds (\d+)/m.exec(metrics)!;
   expect(Math.round(Number(seconds) / 86_400)).toBe(90);
 }, 120_000);
+
+test("a start names a ca.pem that is damaged and can still be parsed", async () => {
+  await using node = new SecureMember();
+  await node.start("--secure");
+  await node.process.killHard();
+  const { raw } = new X509Certificate(read(node, "tls/ca.pem"));
+  raw[raw.length - 1] ^= 1;
+  writeFileSync(node.file("tls/ca.pem"), new X509Certificate(raw).toString());
+  expect(await node.start("--secure").catch(String)).toContain("ca.pem is damaged");
+}, 60_000);
 
 test("own certificate files are read again at SIGHUP; a pair that does not fit is passed over", async () => {
   await using node = new SecureMember();
