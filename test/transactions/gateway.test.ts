@@ -74,7 +74,7 @@ test.each([
     must(await writer.commitOffset("g", 1));
     if (which === "repeated") must(await writer.end(outcome));
 
-    const { run } = verbs.coordinate;
+    const run = verbs.coordinate.run.bind(verbs.coordinate);
     const link = Promise.withResolvers<void>();
     let late: unknown;
     using _ = spyOn(verbs.coordinate, "run").mockImplementation((...call) =>
