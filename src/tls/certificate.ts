@@ -10,7 +10,7 @@ export function fingerprintOf(pem: string): string {
   return `sha256:${createHash("sha256").update(new X509Certificate(pem).raw).digest("hex")}`;
 }
 
-/** Whether it bears the signature of its own key, which any flipped bit breaks. Never throws. */
+/** Whether it bears the signature of its own key, which nearly any flipped bit breaks. Never throws. */
 export function isSelfSigned(pem: string): boolean {
   try {
     const certificate = new X509Certificate(pem);

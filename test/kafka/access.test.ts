@@ -275,7 +275,8 @@ test("so is a transaction's commit from outside a group, which its members do no
   );
   using moved = spyOn(security.audit, "movedOffsets");
   const more = { ...who, transactionalId, groupId, memberId: "" };
-  await admin.ask({ ...asked("TxnOffsetCommit", more), version: 5 });
+  // Version 2 cannot name a member: each of kafkajs's transactions would count.
+  for (const version of [5, 2]) await admin.ask({ ...asked("TxnOffsetCommit", more), version });
   expect(moved.mock.calls).toMatchObject([
     [{ principal: "User:admin" }, groupId, { topics: ["x"] }],
   ]);

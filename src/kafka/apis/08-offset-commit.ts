@@ -82,8 +82,9 @@ export async function answerCommit(
   const answer = mayCommit
     ? await commit({ ...who, topics: found.filter((one) => "partitions" in one) })
     : { ok: true as const, topics: [] };
-  // Without a generation it is no member, whatever it calls itself.
-  if (answer.ok && who.generation < 0) auditMove(call, groupId, answer.topics);
+  // Without a generation it is no member, whatever it calls itself. But TxnOffsetCommit has none before version 3.
+  const mayNameOne = request.transactionalId === undefined || call.version >= 3;
+  if (answer.ok && who.generation < 0 && mayNameOne) auditMove(call, groupId, answer.topics);
   let [at, next] = [0, 0];
   return {
     topics: await budget.each(topics, async (one) => {
