@@ -34,6 +34,7 @@ import {
   type CommandResult,
 } from "./controller-route.ts";
 import { behindCommit, type MetadataCopy } from "./damaged-metadata.ts";
+import { LateCommands } from "./late-commands.ts";
 import { RecentlyApplied } from "./recently-applied.ts";
 import { clockOf } from "./regions.ts";
 import { Successions } from "./successions.ts";
@@ -103,6 +104,7 @@ export class Controller implements StateMachine {
   #wanted = new WantedIncarnation();
   readonly #successions = new Successions();
   readonly #configTurns = new ConfigTurns();
+  readonly #late = new LateCommands();
 
   private constructor(host: ReplicaHost, listener: ChangeListener) {
     this.#host = host;
@@ -360,7 +362,8 @@ export class Controller implements StateMachine {
       levels: this.levels,
       replica: () => this.replica,
       nodes: () => [...this.#state.nodes.keys(), ...(access.peerIds?.() ?? [])],
-      propose: (command) => this.#submitHere(command),
+      appliedIndex: () => this.#appliedIndex,
+      propose: (command, seen) => this.#submitHere(command, seen),
       applied: (told, timeoutMs) => this.#appliedHere(told, timeoutMs, access.world),
     });
   }
@@ -491,7 +494,7 @@ export class Controller implements StateMachine {
   }
 
   /** Proposes here; settles when it is applied. Never rejects. */
-  async #submitHere(command: Command): Promise<Outcome> {
+  async #submitHere(command: Command, seen = Infinity): Promise<Outcome> {
     try {
       const replica = this.replica;
       const term = replica.ready ? replica.role.term : await replica.lead();
@@ -499,7 +502,7 @@ export class Controller implements StateMachine {
       const refusal = levelRefusal(command, this.levels) ?? this.#recent.refuseRevival(command);
       if (refusal !== null) return { applied: refusal, index: 0 };
       const of = { state: this.#state, voters: replica.members.voters };
-      const propose = () => this.#propose(replica, term, encodeCommand(command, this.levels));
+      const propose = () => this.#propose(replica, command, { term, seen });
       const inTurn = () => this.#configTurns.next(command, this.#state, propose);
       const outcome = await this.#successions.next(command, of, inTurn);
       return "ok" in outcome ? { applied: outcome, index: 0 } : outcome;
@@ -520,17 +523,20 @@ export class Controller implements StateMachine {
     for (const listener of this.#listeners) listener(change);
   }
 
-  #propose(replica: Replica, term: Term, meta: Uint8Array): Promise<Outcome> | Outcome {
+  #propose(replica: Replica, command: Command, { term, seen }: { term: Term; seen: number }) {
+    const late = this.#late.refusal(command, { term, seen, lastIndex: replica.lastIndex });
+    if (late !== null) return { applied: late, index: 0 };
     const draft = {
       kind: entryKinds.command,
       baseOffset: replica.nextOffset,
       offsetCount: 0,
       maxTimestamp: -1,
-      meta,
+      meta: encodeCommand(command, this.levels),
       batch: null,
     };
     const { promise, resolve } = Promise.withResolvers<Outcome>();
     const refusal = this.#proposer.propose(replica, draft, { term, meant: resolve });
+    if (refusal === null) this.#late.proposed(command, replica.lastIndex);
     return refusal === null ? promise : { applied: refusal, index: 0 };
   }
 
