@@ -581,4 +581,18 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     replace: "this.#needs.isAlone()",
     test: "test/node/founding.test.ts",
   },
+  {
+    id: "a held-up command undoes a later change of its row",
+    file: "src/cluster/late-commands.ts",
+    find: "return seen < last.index &&",
+    replace: "return seen > last.index &&",
+    test: "test/broker/late-copies.test.ts",
+  },
+  {
+    id: "a held-up purge takes what was written behind its repeat",
+    file: "src/broker/offsets.ts",
+    find: "{ before: end.bounds.highWatermark }",
+    replace: "{ before }",
+    test: "test/broker/late-copies.test.ts",
+  },
 ];
