@@ -2,6 +2,7 @@
 
 import { expect, spyOn, test } from "bun:test";
 import { anonymous } from "../../src/authorize.ts";
+import { transactionsTopic } from "../../src/broker/coordinators.ts";
 import { Fault } from "../../src/errors.ts";
 import { addAcls, findAcls, removeAcls, type Acl } from "../../src/security/acls.ts";
 import { alterUser, credentialsOfUser } from "../../src/security/scram-users.ts";
@@ -148,6 +149,28 @@ test.each([1, 2] as const)(
     must(await writer.end("commit"));
     await cluster.world.run(1_000);
     expect(await cluster.until(fetchOffset(broker, "g"))).toMatchObject({ offset: 2 });
+  },
+  30_000,
+);
+
+test.each([1, 2] as const)(
+  "TxnOffsetCommit of version %d goes on at a coordinator whose clock is behind the last one's",
+  async (version) => {
+    const { cluster, broker, writer } = await withWriter(version);
+    for (const aheadMs of [3_600_000, 0]) {
+      for (const node of cluster.nodes) node.clockAheadMs = aheadMs;
+      await cluster.world.run(5_000);
+      must(await cluster.until(broker.transactions.describe("k")));
+    }
+    must(await writer.commitOffset("g", 1));
+    must(await writer.end("commit"));
+    const { nodeId } = must(await cluster.until(broker.transactions.coordinatorOf("k")));
+    const { topicId } = broker.topics.named(transactionsTopic)!;
+    for (const replica of Array.from(cluster.node(nodeId).host.led()))
+      if (replica.logId.startsWith(topicId))
+        must(await cluster.until(replica.transferLeadership((nodeId % 3) + 1)));
+    await cluster.world.run(1_000);
+    must(await writer.commitOffset("g", 2));
   },
   30_000,
 );
