@@ -10,6 +10,8 @@ import { RecencyMap } from "../recency-map.ts";
 import type { Command } from "./commands.ts";
 
 const changesMax = 1_000;
+/** Their ids are not given again, so a removal undoes nothing. Else a thief could hold it off by renewing steadily. */
+const neverAgain = /^(apiKeys|delegationTokens)\//;
 const late = refuse("overloaded", "Another change came while this one was on its way");
 
 export class LateCommands {
@@ -29,6 +31,7 @@ export class LateCommands {
       [this.#term, this.#forgotten] = [term, lastIndex];
     }
     const undoes = valuesOf(command).some(([key, value]) => {
+      if (value === null && neverAgain.test(key)) return false;
       const last = this.#changes.get(key);
       if (last === undefined) return seen < this.#forgotten;
       return seen < last.index && !isDeepStrictEqual(last.value, value);

@@ -3,6 +3,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { anonymous } from "../../src/authorize.ts";
 import { transactionsTopic } from "../../src/broker/coordinators.ts";
+import { table } from "../../src/cluster/security-state.ts";
 import { Fault } from "../../src/errors.ts";
 import { addAcls, findAcls, removeAcls, type Acl } from "../../src/security/acls.ts";
 import { alterUser, credentialsOfUser } from "../../src/security/scram-users.ts";
@@ -174,3 +175,17 @@ test.each([1, 2] as const)(
   },
   30_000,
 );
+
+test("who renews a delegation token steadily does not keep another node from removing it", async () => {
+  const { cluster, here, there } = await aroundController();
+  cluster.network.roundTripMs = 20;
+  const tokens = table<number>("delegationTokens");
+  must(await cluster.until(here.change([tokens.put("stolen", 0)])));
+  const removing = there.change([tokens.remove("stolen")]);
+  for (let n = 0; n < 200; n++) {
+    void here.change([tokens.replace("stolen", n, n + 1)]);
+    await cluster.world.run(5);
+  }
+  expect(here.rows(tokens).has("stolen")).toBe(false);
+  must(await cluster.until(removing));
+}, 30_000);
