@@ -104,7 +104,7 @@ export class Controller implements StateMachine {
   #wanted = new WantedIncarnation();
   readonly #successions = new Successions();
   readonly #configTurns = new ConfigTurns();
-  readonly #late = new LateCommands();
+  #late = new LateCommands();
 
   private constructor(host: ReplicaHost, listener: ChangeListener) {
     this.#host = host;
@@ -400,6 +400,7 @@ export class Controller implements StateMachine {
     this.#replica = await this.#host.replace(controllerLogId, this, incarnation);
     this.#coming = new ClusterState();
     this.#recent = new RecentlyApplied();
+    this.#late = new LateCommands();
     this.#appliedIndex = 0;
   }
 
