@@ -174,7 +174,8 @@ export class GroupMember {
   /** Nothing is in hand: commits what is done, and takes over what the group gives. */
   async speak(): Promise<Refusal | null> {
     const done = this.#held.filter(isUncommitted);
-    const answer = await this.#ask({ done, owned: [] });
+    // Behind its repeat it would release what that one has handed out.
+    const answer = await forCaller(this.#call, () => this.#ask({ done, owned: [] }));
     if (!answer.ok) return await this.#fenced(answer, done);
     const had = new Map(this.#held.map((one) => [keyOf(one), one]));
     // Others may have read on in what it lost and got again, when an answer did not come: there the group knows better.
@@ -237,7 +238,7 @@ export class GroupMember {
     if (refusal !== null) return refusal;
     const done = this.#held.filter(isUncommitted);
     const owned = byTopic(before, ({ partition }) => partition);
-    const answer = await this.#ask({ done, owned });
+    const answer = await forCaller(this.#call, () => this.#ask({ done, owned }));
     if (!answer.ok) return await this.#fenced(answer, before);
     this.#heard(answer);
     this.#held = this.#held.map((one, at) => {

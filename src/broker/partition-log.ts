@@ -317,7 +317,7 @@ export class PartitionLog {
       if (typeof leader !== "number") return refused(leader);
       if (mayUndo && hasCallerLeft(world.monotonic())) return refused(givenUp);
       const answerMs = left + (verb.answerMs?.(question) ?? 0);
-      const outcome = await this.#askAt(leader, verb, question, answerMs);
+      const outcome = await this.#askAt(leader, verb, question, { timeoutMs: answerMs, mayUndo });
       // The replica here was dropped meanwhile.
       if (outcome === null) continue;
       if (outcome.ok) return outcome;
@@ -538,14 +538,14 @@ export class PartitionLog {
     leader: number,
     verb: Verb<Question, Answer>,
     question: Question,
-    timeoutMs: number,
+    { timeoutMs, mayUndo }: { readonly timeoutMs: number; readonly mayUndo: boolean },
   ): Promise<Answer | Refusal | null> {
     const { nodeId, peers } = this.#parts;
     const { logId, here } = this;
     // A batch comes whole: one that is too late once would be so at every try.
-    const isPatient = verb.name === verbs.fetch.name;
+    const how = { isPatient: verb.name === verbs.fetch.name, mayUndo };
     if (leader !== nodeId)
-      return await peers.ask(verb, question, { to: leader, logId, timeoutMs }, { isPatient });
+      return await peers.ask(verb, question, { to: leader, logId, timeoutMs }, how);
     try {
       return here === null ? null : await verb.run(here, question);
     } catch (thrown) {

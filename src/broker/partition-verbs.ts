@@ -58,8 +58,8 @@ export interface Verb<Question, Answer extends { readonly ok: true }> extends Ca
   repeatable(question: Question): boolean;
   /** How long the leader may take beyond the wait for one, ms; left out: no longer. */
   answerMs?(question: Question): number;
-  /** Late, it could undo a later change: it is not tried for a caller that has left (leaving.ts). Left out: whatever is not
-   *  repeatable. */
+  /** Late, it could undo a later change: it is not tried for a caller that has left (leaving.ts), and it expires on its way
+   *  (transport/deadlines.ts). Left out: whatever is not repeatable. */
   mayUndo?(question: Question): boolean;
   /** `origin`: the node that asks, unless it is this one. */
   run(

@@ -40,10 +40,8 @@ export interface RouteTarget {
   replica(): Replica;
   /** Ids of the cluster's nodes, as far as the metadata here tells. */
   nodes(): Iterable<number>;
-  appliedIndex(): number;
-  /** Proposes here, where this node leads, and settles with the outcome and its log index. `seen`: another node's appliedIndex()
-   *  when it sent the command (late-commands.ts). */
-  propose(command: Command, seen?: number): Promise<Outcome>;
+  /** Proposes here, where this node leads, and settles with the outcome and its log index. */
+  propose(command: Command): Promise<Outcome>;
   /** What came of the command at told.index, once that is applied here; a refusal after timeoutMs. */
   applied(told: CommandResult, timeoutMs: number): Promise<Applied>;
 }
@@ -183,9 +181,9 @@ export class ControllerRoute {
     const { calls, world } = this.#access;
     const began = world.monotonic();
     const body = [encodeCommand(command, this.#target.levels)];
-    const head = this.#target.appliedIndex();
     try {
-      const answer = await calls.call({ to: leader, verb, head, body, timeoutMs });
+      const question = { to: leader, verb, head: null, body, timeoutMs };
+      const answer = await calls.call({ ...question, mayUndo: needsRight(command) });
       const told = answer.head as CommandResult;
       // A program that tells no index of what was refused is an older one.
       if (!told.ok && !(told.index > 0)) return told;
@@ -201,14 +199,8 @@ export class ControllerRoute {
     const replica = this.#target.replica();
     if (!replica.role.leader) return { head: this.#notLeader(replica.role.leaderId) };
     const command = decodeCommand(call.body, this.#target.levels);
-    // An older program tells none.
-    const seen = typeof call.head === "number" ? call.head : undefined;
     // The asker has given up by then, and its call would keep a place that others need.
-    const outcome = await within(
-      this.#access.world,
-      submitMsMax,
-      this.#target.propose(command, seen),
-    );
+    const outcome = await within(this.#access.world, submitMsMax, this.#target.propose(command));
     const { applied, index } = outcome ?? { applied: uncommitted, index: 0 };
     const told = applied.ok ? { ok: true, change: briefly(applied.change) } : applied;
     return { head: { ...told, index } };

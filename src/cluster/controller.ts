@@ -34,7 +34,6 @@ import {
   type CommandResult,
 } from "./controller-route.ts";
 import { behindCommit, type MetadataCopy } from "./damaged-metadata.ts";
-import { LateCommands } from "./late-commands.ts";
 import { RecentlyApplied } from "./recently-applied.ts";
 import { clockOf } from "./regions.ts";
 import { Successions } from "./successions.ts";
@@ -104,7 +103,6 @@ export class Controller implements StateMachine {
   #wanted = new WantedIncarnation();
   readonly #successions = new Successions();
   readonly #configTurns = new ConfigTurns();
-  #late = new LateCommands();
 
   private constructor(host: ReplicaHost, listener: ChangeListener) {
     this.#host = host;
@@ -362,8 +360,7 @@ export class Controller implements StateMachine {
       levels: this.levels,
       replica: () => this.replica,
       nodes: () => [...this.#state.nodes.keys(), ...(access.peerIds?.() ?? [])],
-      appliedIndex: () => this.#appliedIndex,
-      propose: (command, seen) => this.#submitHere(command, seen),
+      propose: (command) => this.#submitHere(command),
       applied: (told, timeoutMs) => this.#appliedHere(told, timeoutMs, access.world),
     });
   }
@@ -400,7 +397,6 @@ export class Controller implements StateMachine {
     this.#replica = await this.#host.replace(controllerLogId, this, incarnation);
     this.#coming = new ClusterState();
     this.#recent = new RecentlyApplied();
-    this.#late = new LateCommands();
     this.#appliedIndex = 0;
   }
 
@@ -495,7 +491,7 @@ export class Controller implements StateMachine {
   }
 
   /** Proposes here; settles when it is applied. Never rejects. */
-  async #submitHere(command: Command, seen = Infinity): Promise<Outcome> {
+  async #submitHere(command: Command): Promise<Outcome> {
     try {
       const replica = this.replica;
       const term = replica.ready ? replica.role.term : await replica.lead();
@@ -503,7 +499,7 @@ export class Controller implements StateMachine {
       const refusal = levelRefusal(command, this.levels) ?? this.#recent.refuseRevival(command);
       if (refusal !== null) return { applied: refusal, index: 0 };
       const of = { state: this.#state, voters: replica.members.voters };
-      const propose = () => this.#propose(replica, command, { term, seen });
+      const propose = () => this.#propose(replica, term, encodeCommand(command, this.levels));
       const inTurn = () => this.#configTurns.next(command, this.#state, propose);
       const outcome = await this.#successions.next(command, of, inTurn);
       return "ok" in outcome ? { applied: outcome, index: 0 } : outcome;
@@ -524,20 +520,17 @@ export class Controller implements StateMachine {
     for (const listener of this.#listeners) listener(change);
   }
 
-  #propose(replica: Replica, command: Command, { term, seen }: { term: Term; seen: number }) {
-    const late = this.#late.refusal(command, { term, seen, lastIndex: replica.lastIndex });
-    if (late !== null) return { applied: late, index: 0 };
+  #propose(replica: Replica, term: Term, meta: Uint8Array): Promise<Outcome> | Outcome {
     const draft = {
       kind: entryKinds.command,
       baseOffset: replica.nextOffset,
       offsetCount: 0,
       maxTimestamp: -1,
-      meta: encodeCommand(command, this.levels),
+      meta,
       batch: null,
     };
     const { promise, resolve } = Promise.withResolvers<Outcome>();
     const refusal = this.#proposer.propose(replica, draft, { term, meant: resolve });
-    if (refusal === null) this.#late.proposed(command, replica.lastIndex);
     return refusal === null ? promise : { applied: refusal, index: 0 };
   }
 

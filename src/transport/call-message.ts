@@ -1,6 +1,6 @@
 // The bytes of a call's packets.
 //
-//   packet head   msgpack [kind, id, verb, length of the call's head]
+//   packet head   msgpack [kind, id, verb, length of the call's head, time?]
 //   packet body   the call's head (msgpack) | raw bytes          a fault: msgpack [code, detail, sideEffects, members]
 //
 // Promise: decode(encode(x)) equals x; what cannot be read is null, or a fault that says so, never a throw.
@@ -20,18 +20,21 @@ export interface CallMessage {
   readonly verb: string;
   /** Bytes of the call's head at the front of the packet's body. */
   readonly headLength: number;
+  /** By the callee's monotonic clock, whole ms (deadlines.ts). Of a question: its deadline; of an answer or fault: now. */
+  readonly time?: number | undefined;
 }
 
-export function encodeCallMessage({ kind, id, verb, headLength }: CallMessage): Uint8Array {
-  return pack([callKinds.indexOf(kind), id, verb, headLength]);
+export function encodeCallMessage({ kind, id, verb, headLength, time }: CallMessage): Uint8Array {
+  const items = [callKinds.indexOf(kind), id, verb, headLength];
+  return pack(time === undefined ? items : [...items, time]);
 }
 
 export function decodeCallMessage(bytes: Uint8Array): CallMessage | null {
-  const [number, id, verb, headLength] = itemsOf(unpackFromPeer(bytes));
+  const [number, id, verb, headLength, time] = itemsOf(unpackFromPeer(bytes));
   const kind = callKinds[number as number] as CallMessage["kind"] | undefined;
   if (kind === undefined || !isCount(id) || !isCount(headLength) || typeof verb !== "string")
     return null;
-  return { kind, id, verb, headLength };
+  return isCount(time) ? { kind, id, verb, headLength, time } : { kind, id, verb, headLength };
 }
 
 export function encodeHead(head: unknown): Uint8Array {

@@ -19,6 +19,8 @@ export interface CallRequest {
   readonly timeoutMs: number;
   /** The time begins anew while a slow line brings its answer. A line that stalls is broken by the transport. */
   readonly isPatient?: boolean;
+  /** Late, it could undo a later change: it expires on its way (deadlines.ts). It may be sent again, so not with `release` or `flow`. */
+  readonly mayUndo?: boolean;
   readonly signal?: AbortSignal;
 }
 

@@ -32,6 +32,7 @@ import type {
   Calls,
   IncomingCall,
 } from "./calls.ts";
+import { Deadlines } from "./deadlines.ts";
 import { unpackFromPeer } from "../bytes/message-pack.ts";
 import type { PeerLog } from "./peer-log.ts";
 import type { InPacket, Lane, OutPacket, Transport, TransportEvents } from "./transport.ts";
@@ -108,6 +109,7 @@ class LaneCalls implements RpcChannel {
   readonly #log: PeerLog | undefined;
   readonly #callsMax: number;
   readonly #bytesMax: number;
+  readonly #deadlines: Deadlines;
   readonly #handlers = new Map<string, CallHandler>();
   readonly #outgoing = new Map<number, Outgoing>();
   readonly #incoming = new Map<string, Incoming>();
@@ -133,6 +135,7 @@ class LaneCalls implements RpcChannel {
     this.#log = options.log;
     this.#callsMax = options.callsMax ?? limits.callsUnderWayMax;
     this.#bytesMax = options.bytesMax ?? limits.callBytesMax;
+    this.#deadlines = new Deadlines(options.world);
     this.#nextId = randomStart(options.world);
   }
 
@@ -144,6 +147,11 @@ class LaneCalls implements RpcChannel {
   }
 
   call(request: CallRequest): Promise<CallAnswer> {
+    if (request.mayUndo !== true) return this.#ask(request);
+    return this.#deadlines.call(request, (one, deadline) => this.#ask(one, deadline));
+  }
+
+  #ask(request: CallRequest, time?: number): Promise<CallAnswer> {
     const { to, verb, body = [] } = request;
     assert(to !== this.#nodeId, `Cannot call ${verb} of node ${to}: it is this node`);
     const head = encodeHead(request.head);
@@ -157,7 +165,7 @@ class LaneCalls implements RpcChannel {
     return new Promise((resolve, reject) => {
       const id = this.#nextId++;
       const call = this.#begin(id, request, bytes, { resolve, reject });
-      const message: CallMessage = { kind: "question", id, verb, headLength: head.length };
+      const message: CallMessage = { kind: "question", id, verb, headLength: head.length, time };
       const release = (): void => {
         request.release?.();
         call.released = true;
@@ -180,7 +188,7 @@ class LaneCalls implements RpcChannel {
         this.#answered(packet, message);
         break;
       case "fault":
-        this.#failed(packet.from, message.id, decodeFault(packet.body));
+        this.#asked(packet, message)?.reject(decodeFault(packet.body));
         break;
       case "cancel":
         this.#abandon(keyOf(packet.from, message.id));
@@ -328,25 +336,31 @@ class LaneCalls implements RpcChannel {
       call.giveUp("nobody waits for it any more");
   };
 
-  #answered({ from, body }: InPacket, { id, headLength }: CallMessage): void {
+  /** The call to which an answer or a fault belongs. */
+  #asked({ from }: InPacket, { id, time }: CallMessage): Outgoing | null {
     const call = this.#outgoing.get(id);
-    if (call === undefined || call.to !== from) return;
+    if (call?.to !== from) return null;
+    this.#deadlines.heard(from, time);
+    return call;
+  }
+
+  #answered(packet: InPacket, message: CallMessage): void {
+    const call = this.#asked(packet, message);
+    if (call === null) return;
+    const { headLength } = message;
     // One copy for both: what is decoded refers to the bytes that it was decoded from.
-    const owned = new Uint8Array(body);
+    const owned = new Uint8Array(packet.body);
     const head = unpackFromPeer(owned.subarray(0, headLength));
     if (head.ok) call.resolve({ head: head.value, body: owned.subarray(headLength) });
     else call.reject(new Fault("corrupt_message", unreadable(call), { sideEffects: "unknown" }));
   }
 
-  #failed(from: number, id: number, fault: Fault): void {
-    const call = this.#outgoing.get(id);
-    if (call !== undefined && call.to === from) call.reject(fault);
-  }
-
   // The callee's side.
 
-  #serve(packet: InPacket, { id, verb, headLength }: CallMessage): void {
+  #serve(packet: InPacket, { id, verb, headLength, time }: CallMessage): void {
     const { from, body } = packet;
+    const late = this.#deadlines.refusal(time);
+    if (late !== null) return this.#sendFault(from, id, late);
     const handler = this.#handlers.get(verb);
     const taken = this.#incoming.size + (this.#abandoned.get(verb)?.size ?? 0);
     const full = taken >= this.#callsMax || this.#incomingBytes + body.length > this.#bytesMax;
@@ -398,7 +412,7 @@ class LaneCalls implements RpcChannel {
       const doubt = { sideEffects: "unknown" } as const;
       if (bytes > limits.packetBodyBytesMax)
         throw new Fault("message_too_large", `Cannot answer: ${tooLarge(bytes)}`, doubt);
-      const message: CallMessage = { kind: "answer", id, verb: "", headLength: headBytes.length };
+      const message = this.#reply("answer", id, headBytes.length);
       isHandedOver = true;
       if (this.#send(from, message, { body: [headBytes, ...body], release })) return;
       // A few large pages fill the queue, and "lost" would fail every call. At this code a reader pauses and asks again.
@@ -419,8 +433,12 @@ class LaneCalls implements RpcChannel {
   #sendFault(to: number, id: number, thrown: unknown): void {
     if (!(thrown instanceof Fault))
       this.#log?.write("error", "A call failed", { from: to, cause: thrown });
-    const message: CallMessage = { kind: "fault", id, verb: "", headLength: 0 };
+    const message = this.#reply("fault", id, 0);
     if (!this.#send(to, message, { body: [encodeFault(refusalOf(thrown))] })) this.#untold.add(to);
+  }
+
+  #reply(kind: "answer" | "fault", id: number, headLength: number): CallMessage {
+    return { kind, id, verb: "", headLength, time: Math.floor(this.#world.monotonic()) };
   }
 
   // Both.
@@ -450,6 +468,7 @@ class LaneCalls implements RpcChannel {
   }
 
   #connectionLost(nodeId: number, why: string): void {
+    this.#deadlines.forget(nodeId);
     this.#failAll(nodeId, why);
     for (const [key, { from }] of this.#incoming) if (from === nodeId) this.#abandon(key);
   }

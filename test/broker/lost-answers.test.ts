@@ -42,7 +42,7 @@ test("a fence whose answer was lost is not set again over its successor", async 
   expect(told).toMatchObject({ sideEffects: "unknown" });
 }, 30_000);
 
-test("a fence is not acknowledged while a try of it is on its way to a former leader", async () => {
+test("a fence that was on its way to a former leader does not replace the next one", async () => {
   const { cluster, world, network, setFence, write } = await open();
   network.isolate(1);
   const told = await cluster.until(setFence(2, "old"));
@@ -55,7 +55,7 @@ test("a fence is not acknowledged while a try of it is on its way to a former le
   network.heal();
   await world.run(500);
   // Only now has the first try arrived.
-  must(await write("old"));
+  must(await write("new"));
   expect(told).toMatchObject({ sideEffects: "unknown" });
 }, 30_000);
 

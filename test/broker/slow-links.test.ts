@@ -1,5 +1,4 @@
-import { expect, spyOn, test } from "bun:test";
-import { verbs } from "../../src/broker/partition-verbs.ts";
+import { expect, test } from "bun:test";
 import { batchOf } from "./batches.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
@@ -41,12 +40,7 @@ test("a deletion of all records whose answer is lost spares those written after 
   const { cluster, leader, others, logId } = await clusterOf({});
   const [asker] = others;
   must(await cluster.until(cluster.append(asker.nodeId, "t", ["old"])));
-  const run = verbs.deleteRecords.run.bind(verbs.deleteRecords);
-  using spy = spyOn(verbs.deleteRecords, "run");
-  spy.mockImplementationOnce((...call) => {
-    cluster.network.clog(leader.nodeId, asker.nodeId);
-    return run(...call);
-  });
+  cluster.network.clog(leader.nodeId, asker.nodeId);
   const deleting = asker.broker.records.deleteRecords("t", 0, -1);
   const replica = leader.host.replica(logId)!;
   await cluster.eventually("the deletion", () => replica.logStart.offset === 1);

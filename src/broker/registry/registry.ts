@@ -192,7 +192,14 @@ export class Registry implements SchemaLookup {
     try {
       const body = [encodeUtf8(JSON.stringify(change))];
       const timeoutMs = registryLimits.requestMsMax;
-      const answer = await calls.call({ to, verb: changeVerb, head: {}, body, timeoutMs });
+      const answer = await calls.call({
+        to,
+        verb: changeVerb,
+        head: {},
+        body,
+        timeoutMs,
+        mayUndo: true,
+      });
       return parseAnyNames(decodeUtf8(answer.body) ?? "") as Outcome;
     } catch (thrown) {
       if (thrown instanceof Fault && thrown.sideEffects === "none" && thrown.code !== "overloaded")
