@@ -80,4 +80,25 @@ export const lineMutants: readonly Mutant[] = [
     replace: "false",
     test: "test/transactions/broken-link.test.ts",
   },
+  {
+    id: "a held-up change is begun behind its deadline",
+    file: "src/transport/deadlines.ts",
+    find: "this.#world.monotonic() < deadline",
+    replace: "deadline >= 0",
+    test: "test/broker/late-copies.test.ts",
+  },
+  {
+    id: "a held-up change is sent again for a client that has left",
+    file: "src/transport/deadlines.ts",
+    find: " && !hasCallerLeft(sentAt)",
+    replace: "",
+    test: "test/broker/late-copies.test.ts",
+  },
+  {
+    id: "a change is given up while it may still begin",
+    file: "src/transport/deadlines.ts",
+    find: "if (mayStillBegin) await",
+    replace: "if (mayStillBegin) void",
+    test: "test/transport/deadlines.test.ts",
+  },
 ];

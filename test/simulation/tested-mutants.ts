@@ -581,25 +581,4 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     replace: "this.#needs.isAlone()",
     test: "test/node/founding.test.ts",
   },
-  {
-    id: "a held-up change is begun behind its deadline",
-    file: "src/transport/deadlines.ts",
-    find: "this.#world.monotonic() < deadline",
-    replace: "deadline >= 0",
-    test: "test/broker/late-copies.test.ts",
-  },
-  {
-    id: "a held-up change is sent again for a client that has left",
-    file: "src/transport/deadlines.ts",
-    find: " && !hasCallerLeft(sentAt)",
-    replace: "",
-    test: "test/broker/late-copies.test.ts",
-  },
-  {
-    id: "a change is given up while it may still begin",
-    file: "src/transport/deadlines.ts",
-    find: "if (mayStillBegin) await",
-    replace: "if (mayStillBegin) void",
-    test: "test/transport/deadlines.test.ts",
-  },
 ];
