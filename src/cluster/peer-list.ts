@@ -238,7 +238,7 @@ export function peersIn(answer: unknown): readonly Peer[] {
   return Array.isArray(peers) ? peers.slice(0, limits.nodesMax).filter(isPeer) : [];
 }
 
-function isPeer(value: unknown): value is Peer {
+export function isPeer(value: unknown): value is Peer {
   const { nodeId, host, port } = (value ?? {}) as Partial<Record<keyof Peer, unknown>>;
   return (
     Number.isSafeInteger(nodeId) &&

@@ -6,6 +6,7 @@
 
 import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { isPeer } from "../cluster/peer-list.ts";
 import type { Peer } from "../transport/transport.ts";
 import { jsonIn, readOrNull, writeWhole } from "./data-folder.ts";
 
@@ -25,9 +26,4 @@ export function writePeers(dir: string, peers: readonly Peer[]): void {
   } catch {
     // What stands there is as good as before.
   }
-}
-
-function isPeer(value: unknown): value is Peer {
-  const { nodeId, host, port } = (value ?? {}) as Partial<Record<keyof Peer, unknown>>;
-  return Number.isSafeInteger(nodeId) && typeof host === "string" && Number.isSafeInteger(port);
 }
