@@ -158,7 +158,7 @@ export const batchOf = ({ batch }: LogEntry): Uint8Array => batch?.bytes ?? new 
 export const nextOffsetOf = ({ baseOffset, offsetCount }: EntryHead): number =>
   baseOffset + offsetCount;
 
-export const batchBytesOf = (blocks: readonly Block[]): number =>
+export const blockBytesOf = (blocks: readonly Block[]): number =>
   blocks.reduce((sum, { batches }) => sum + batches.length, 0);
 
 /** A run with term and time of its last entry. */

@@ -15,7 +15,7 @@ import type { FullFiles } from "./full-files.ts";
 import type { LogTable } from "./log-table.ts";
 import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
 import type { Dead, LivingLog, LogBytes, LogName, Segments } from "./segments.ts";
-import { batchBytesOf, nextOffsetOf, type Block } from "./block.ts";
+import { blockBytesOf, nextOffsetOf, type Block } from "./block.ts";
 import { WritePace } from "./write-pace.ts";
 
 /** Full files that may wait before the writer does. */
@@ -159,7 +159,7 @@ export class Compactor {
 
   /** Segments.adopt(), with the segments open. */
   async adopt(name: LogName, blocks: readonly Block[]): Promise<void> {
-    this.checkRoom(batchBytesOf(blocks));
+    this.checkRoom(blockBytesOf(blocks));
     await this.#ready();
     await this.#parts.segments.adopt(name, blocks);
   }

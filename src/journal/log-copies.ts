@@ -10,7 +10,7 @@
 
 import { Fault, isDamaged } from "../errors.ts";
 import { logIndex, type LocalReplicaId } from "../quantities.ts";
-import { batchBytesOf, blocksOfEntries, entriesOf, isCleanedBlock, type Block } from "./block.ts";
+import { blockBytesOf, blocksOfEntries, entriesOf, isCleanedBlock, type Block } from "./block.ts";
 import { roomFor } from "./compactor.ts";
 import { controlRow, damageRow, packNumbers } from "./control-rows.ts";
 import type { Row } from "./frame.ts";
@@ -137,7 +137,7 @@ export class LogCopies implements Copies {
         rest = { ...range, firstIndex: index, firstOffset: block.nextOffset };
       }
       const isLast = index === endIndex || page.length === 0;
-      if (blocks.length > 0 && (isLast || batchBytesOf(blocks) >= settings.cleanedFileBytes))
+      if (blocks.length > 0 && (isLast || blockBytesOf(blocks) >= settings.cleanedFileBytes))
         await compactor.adopt(name, blocks.splice(0));
       if (page.length > 0) continue;
       // One write: no start finds the range mended without its rest.
@@ -264,7 +264,7 @@ class Incoming implements IncomingCopy {
     }
     const { index, offset } = this.head.cleaned;
     const isLast = this.#last?.lastIndex === index && this.#last.nextOffset === offset;
-    if (!isLast && batchBytesOf(this.#blocks) < settings.cleanedFileBytes) return;
+    if (!isLast && blockBytesOf(this.#blocks) < settings.cleanedFileBytes) return;
     await this.#checkRoom();
     await compactor.adopt({ log: this.number, logId: this.#log.logId }, this.#blocks.splice(0));
     this.isWhole = isLast;
@@ -276,7 +276,7 @@ class Incoming implements IncomingCopy {
     await space.look();
     const { logId, liveBytes, dropped } = this.#log;
     const lackedBytes =
-      settings.freeBytesMin + roomFor(batchBytesOf(this.#blocks)) - space.freeBytes;
+      settings.freeBytesMin + roomFor(blockBytesOf(this.#blocks)) - space.freeBytes;
     if (lackedBytes <= 0) return;
     const detail = `Cannot take a copy of ${logId} beside the ${liveBytes} bytes that it has here: ${space.freeBytes} bytes are free`;
     const replicaTakesRoom = !dropped && liveBytes >= lackedBytes;

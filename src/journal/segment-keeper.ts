@@ -20,7 +20,7 @@ import { isShared, jobOf, segmentName, writeSegments } from "./segment-job.ts";
 import type { Dead, LivingLog, LogBytes, SealJob, Sealed } from "./segments.ts";
 import type { SegmentDamage, SegmentsFound } from "./segments.ts";
 import type { LogName } from "./segments.ts";
-import { batchBytesOf, type Block, type Run } from "./block.ts";
+import { blockBytesOf, type Block, type Run } from "./block.ts";
 import {
   cleanPass,
   type CleanJob,
@@ -255,7 +255,7 @@ export class SegmentKeeper {
   *#replace({ log, logId }: LogName, blocks: readonly Block[]): Generator<void, void, undefined> {
     this.#deaths.begins(log);
     const logs = [
-      { log, logId, bytes: batchBytesOf(blocks), blocks: () => blocks, parts: () => [] },
+      { log, logId, bytes: blockBytesOf(blocks), blocks: () => blocks, parts: () => [] },
     ];
     this.#enterOrRemove(
       yield* writeSegments(this.#files, { number: this.#nextJob++, merges: 0, logs }),
