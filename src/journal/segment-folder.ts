@@ -15,12 +15,10 @@ import { openFlatFile, readFile } from "./flat-file.ts";
 import { PageReader } from "./page-reader.ts";
 import { damagedSegment, sqlReader, sqlWriter, storedBlock, Unreadable } from "./segment-file.ts";
 import type { Queries, SegmentFiles, SegmentReader, SegmentWriter } from "./segment-file.ts";
+import { isSegmentName } from "./segment-job.ts";
 import { openSqlite, readTries, type Connection } from "./sqlite.ts";
 
 const suffix = ".db";
-/** As segmentName() makes them. The next job's number comes from the last name: after `catalogue.db` it was NaN, and each
- *  job wrote over the one before. */
-const segmentFile = /^\d{10}-\d+\.db$/;
 /** Handles that one thread keeps open; the least recently used one goes. */
 const handlesMax = 64;
 /** A probe reads the whole file, so it counts for so long. */
@@ -43,8 +41,9 @@ export class LibsqlFiles implements SegmentFiles {
   }
 
   list(): string[] {
-    const files = fs.readdirSync(this.#dir).filter((file) => segmentFile.test(file));
-    return files.map((file) => file.slice(0, -suffix.length)).sort();
+    const files = fs.readdirSync(this.#dir).filter((file) => file.endsWith(suffix));
+    const names = files.map((file) => file.slice(0, -suffix.length));
+    return names.filter(isSegmentName).sort();
   }
 
   create(name: string): SegmentWriter {

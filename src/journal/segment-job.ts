@@ -63,8 +63,9 @@ const ownFile = ({ bytes }: LogSource): boolean => bytes >= ownFileBytes;
 /** Names order files by their job. */
 export const segmentName = (job: number, file: number): string =>
   `${String(job).padStart(10, "0")}-${file}`;
-/** 0: segmentName() has not made it. A catalogue may know any name: earlier versions entered every `.db` file. */
-export const jobOf = (name: string): number => Number(/^(\d{10})-\d+$/.exec(name)?.[1] ?? 0);
+export const isSegmentName = (name: string): boolean => /^\d{10}-\d+$/.test(name);
+/** 0 for another name. A catalogue may know any: earlier versions entered every `.db` file. */
+export const jobOf = (name: string): number => (isSegmentName(name) ? parseInt(name, 10) : 0);
 /** Of many logs; those with a file of their own are not merged. */
 export const isShared = (name: string): boolean => name.endsWith("-0");
 
