@@ -21,15 +21,17 @@ import { appendToStream, createStream, deleteStream } from "./writes.ts";
 
 /** A right is on the group of a subscription's id, or else on a stream's topic. "token": the wake's own token is the proof. */
 type Right = Action | "public" | "token";
-type Operation = readonly [line: string, right: Right, handle: (call: Call) => Promise<HttpAnswer>];
+type Handler = (call: Call) => Promise<HttpAnswer>;
+/** "audited": a change, though it needs only the right to read. */
+type Operation = readonly [line: string, right: Right, handle: Handler, audit?: "audited"];
 
 export const operations: readonly Operation[] = [
   ["GET __ds/jwks.json", "public", subscriptions.keys],
-  ["PUT __ds/subscriptions/{id}", "read", subscriptions.create],
+  ["PUT __ds/subscriptions/{id}", "read", subscriptions.create, "audited"],
   ["GET __ds/subscriptions/{id}", "describe", subscriptions.describe],
   ["DELETE __ds/subscriptions/{id}", "delete", subscriptions.remove],
-  ["POST __ds/subscriptions/{id}/streams", "read", subscriptions.addStreams],
-  ["DELETE __ds/subscriptions/{id}/streams/{path}", "read", subscriptions.removeStream],
+  ["POST __ds/subscriptions/{id}/streams", "read", subscriptions.addStreams, "audited"],
+  ["DELETE __ds/subscriptions/{id}/streams/{path}", "read", subscriptions.removeStream, "audited"],
   ["POST __ds/subscriptions/{id}/claim", "read", subscriptions.claim],
   ["POST __ds/subscriptions/{id}/callback", "token", subscriptions.acknowledge],
   ["POST __ds/subscriptions/{id}/ack", "token", subscriptions.acknowledge],
@@ -96,7 +98,7 @@ function withoutWakeToken(context: RequestContext): RequestContext {
   return Object.assign(context, { headers });
 }
 
-async function run(http: RouteContext, [, right, handle]: Operation, pattern: RegExp) {
+async function run(http: RouteContext, [, right, handle, audit]: Operation, pattern: RegExp) {
   const named = pattern.exec(http.context.path)?.groups ?? {};
   const path = named["path"] === undefined ? "" : checkedPath(decoded(named["path"]));
   const id = named["id"] === undefined ? "" : subscriptions.checkedId(decoded(named["id"]));
@@ -107,8 +109,7 @@ async function run(http: RouteContext, [, right, handle]: Operation, pattern: Re
   granted(http.services.broker.levels.refusal("Durable Streams", 3));
   const durable = await nodePart(http.services, "durableStreams")();
   const answer = await handle({ http, durable, path, id });
-  // A subscription is changed by the right to read.
-  if (http.route.mayUndo === true && handle !== subscriptions.claim) auditChange(http);
+  if (audit === "audited") auditChange(http);
   return answer;
 }
 
