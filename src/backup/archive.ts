@@ -37,11 +37,6 @@ const mark = {
 
 /** `location`: s3://BUCKET[/PREFIX][?...] as for --tier, or a folder. Throws Fault invalid_config. */
 export function storeAt(location: string, env: Parameters<typeof parseBucket>[1]): CreatingStore {
-  if (/^~(?:\/|$)/.test(location))
-    throw new Fault(
-      "invalid_config",
-      `Cannot use ${location}: ~ is not expanded; write the path in full`,
-    );
   return /^[a-z\d]+:\//i.test(location)
     ? parseBucket(location, env, "the location")
     : new FolderStore(location);

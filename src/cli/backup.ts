@@ -10,6 +10,7 @@ import { inLanes } from "../backup/tries.ts";
 import { findBackup, numbersIn, prune, verify } from "../backup/upkeep.ts";
 import { Fault } from "../errors.ts";
 import { parseIsoTime } from "../iso-time.ts";
+import { tildeFault } from "../options/values.ts";
 import { systemWorld as world } from "../world.ts";
 import { unlessLeaving, unreachable, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
@@ -156,6 +157,8 @@ async function pruneAndTell(call: Invocation, archive: Archive): Promise<void> {
 }
 
 export function archiveOf({ positionals: [location], terminal }: Invocation): Archive {
+  const fault = tildeFault(location);
+  if (fault !== null) throw new WrongUsage(`The location ${fault.wrong}`);
   return new Archive(storeAt(location, terminal.env), { world, pause: (ms) => terminal.pause(ms) });
 }
 

@@ -112,10 +112,13 @@ function parseOne(option: Option, text: string): unknown {
   if (option.choices?.includes(text) === false)
     return { wrong: `must be one of ${option.choices.join(", ")}, got "${text}"` };
   if (text === "") return { wrong: `needs a value: ${option.unit}` };
-  // It would make a folder of that name, and invite `rm -rf ~`.
-  if (option.unit === "DIR" && /^~(?:\/|$)/.test(text))
-    return { wrong: `must be a path in full: ~ is not expanded, got "${text}"` };
-  return formFault(option, text) ?? text;
+  return (option.unit === "DIR" ? tildeFault(text) : formFault(option, text)) ?? text;
+}
+
+/** A path that begins with ~ would make a folder of that name, and invite `rm -rf ~`. */
+export function tildeFault(path: string): ParseFault | null {
+  const wrong = `must be a path in full: ~ is not expanded, got "${path}"`;
+  return /^~(?:\/|$)/.test(path) ? { wrong } : null;
 }
 
 /** What is wrong with a text that must look like something; null: nothing. */
