@@ -1,5 +1,7 @@
 // rivulet backup, and its list, verify and prune.
 
+import { existsSync } from "node:fs";
+import { dirname, isAbsolute } from "node:path";
 import { connect, RivuletError } from "../../edge/client/client.ts";
 import { defaultEnvironment } from "../../edge/client/environment.ts";
 import { Archive, damageOf, storeAt } from "../backup/archive.ts";
@@ -10,6 +12,8 @@ import { inLanes } from "../backup/tries.ts";
 import { findBackup, numbersIn, prune, verify } from "../backup/upkeep.ts";
 import { Fault } from "../errors.ts";
 import { parseIsoTime } from "../iso-time.ts";
+import { lockFile } from "../journal/lock-file.ts";
+import { identityFile } from "../node/data-folder.ts";
 import { tildeFault } from "../options/values.ts";
 import { systemWorld as world } from "../world.ts";
 import { unlessLeaving, unreachable, urlsOf } from "./client.ts";
@@ -32,6 +36,7 @@ export async function takeBackups(call: Invocation): Promise<number> {
   const { options, terminal } = call;
   const everyMs = options.every ?? (options.follow ? followMs : null);
   const archive = archiveOf(call);
+  if (isAbsolute(archive.name)) refuseDataFolder(archive.name);
   // The first run's failure ends --follow too: it is most likely a mistake of setup.
   for (let runs = 0; ; runs += 1) {
     let dueAt = world.monotonic() + (everyMs ?? 0);
@@ -49,6 +54,13 @@ export async function takeBackups(call: Invocation): Promise<number> {
     if (!options.follow) return 0;
     await terminal.pause(Math.max(0, dueAt - world.monotonic()));
   }
+}
+
+/** Also for a folder inside one. */
+function refuseDataFolder(dir: string): void {
+  if (existsSync(identityFile(dir)) && existsSync(lockFile(dir)))
+    throw new Failure(`${dir} is a node's data folder: a backup in it would be lost with it`);
+  if (dirname(dir) !== dir) refuseDataFolder(dirname(dir));
 }
 
 async function takeBackup(

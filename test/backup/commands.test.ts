@@ -1,7 +1,7 @@
 // A whole cluster by the commands, with auth on at both ends.
 
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../edge/client/client.ts";
 import { reachCluster } from "../../src/backup/cluster-client.ts";
@@ -252,6 +252,15 @@ test.each([
   ["restore ./x --as y", "exactly one --topic"],
 ])("rivulet %s says what is wrong", async (line, words) => {
   expect((await runLine(line)).err).toContain(words);
+});
+
+test("no backup is taken into a node's data folder, but one that lies there is looked for", async () => {
+  using folder = newFolder();
+  for (const file of ["identity.json", "lock.db"]) writeFileSync(join(folder.path, file), "");
+  for (const location of [folder.path, join(folder.path, "backups", "shop")]) {
+    expect((await runLine(`backup ${location}`)).err).toContain(`${folder.path} is a node's data`);
+    expect((await runLine(`backup list ${location}`)).err).not.toContain("a node's data");
+  }
 });
 
 test("a topic whose compaction lags would be refused is restored, and takes other configs", async () => {
