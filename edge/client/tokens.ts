@@ -44,7 +44,7 @@ export interface TokenOptions {
 }
 
 /** A JWT signed with an Ed25519 key (PKCS #8 PEM); no node is asked. The same options give the same text for a minute, which
- *  a node verifies once. Rejects with TypeError for a value that is missing or empty. */
+ *  a node verifies once. Rejects with TypeError for a value that is missing or empty, and for another key. */
 export async function mintToken(privateKey: string, options: TokenOptions): Promise<string> {
   const { issuer: iss, audience: aud, subject: sub, may, ttlMinutes = 15 } = options;
   // JSON would drop `key: undefined`, and leave a right to every key.
@@ -52,14 +52,17 @@ export async function mintToken(privateKey: string, options: TokenOptions): Prom
     if (typeof value !== "string" || value === "") refuse(`${name} must be a text, not empty`);
   if (!Number.isInteger(ttlMinutes) || ttlMinutes < 2)
     refuse("ttlMinutes must be a whole number from 2");
-  const pem =
-    /BEGIN PRIVATE KEY-+([^-]+)/.exec(privateKey) ?? refuse("the key must be PKCS #8 PEM");
   const iat = Math.floor(wallClock() / 60_000) * 60;
   const claims = { iss, aud, sub, iat, exp: iat + ttlMinutes * 60, may };
   const signed = [{ alg: "EdDSA" }, claims]
     .map((part) => base64Url(utf8(JSON.stringify(part))))
     .join(".");
-  return `${signed}.${base64Url(await signEd25519(fromBase64(pem[1]), utf8(signed)))}`;
+  try {
+    const key = /BEGIN PRIVATE KEY-+([^-]+)/.exec(privateKey)?.[1] ?? "";
+    return `${signed}.${base64Url(await signEd25519(fromBase64(key), utf8(signed)))}`;
+  } catch (thrown) {
+    return refuse(`the key must be Ed25519 PKCS #8 PEM, not escaped: ${String(thrown)}`);
+  }
 }
 
 /** Gives the credential for an attempt. `refused`: the one that a node has just answered with 401. */

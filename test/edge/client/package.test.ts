@@ -7,7 +7,7 @@ import { bundle, pack, type Sizes } from "../../../edge/client/pack.ts";
 import { partitionForKey as partitionOfBroker } from "../../../src/bytes/murmur2.ts";
 
 /** What a page loads, bytes: a little above what it is, so that who makes it grow has to say so here. */
-const gzippedMax = 17_560;
+const gzippedMax = 17_600;
 
 const root = join(import.meta.dirname, "../../..");
 let dir: string;

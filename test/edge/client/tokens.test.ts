@@ -28,6 +28,15 @@ test.each([[undefined], [null], [""], [7]])(
 );
 
 test.each([
+  ["with escaped line breaks", pem.replaceAll("\n", "\\n")],
+  ["that is cut off", pem.slice(0, 60)],
+  ["that is public", pair.publicKey.export({ type: "spki", format: "pem" })],
+])("mintToken() says what it wants instead of a key %s", async (_, key) => {
+  const said = await mintToken(key, { ...names, may: [] }).catch(String);
+  expect(said).toStartWith("TypeError: Cannot mint a token: the key must be");
+});
+
+test.each([
   ["10m", 1],
   ["10s", 2],
 ])("renewing() with tokens of %s asks %d times", async (life, wanted) => {
