@@ -404,6 +404,8 @@ async function openCore(parts: Parts, network: PeerNetwork | null, begun: Begun)
   if (peers !== null) refuseEmpty(journal, identity);
   if (peers !== null) await resumeJoin(journal, membership);
   const ways = peers === null ? {} : peers.forHost;
+  const expiry = { world: { now: (): number => host.clock.passed() }, log };
+  const unconfirmed = opened.dir === null ? undefined : new UnconfirmedRecords(opened.dir, expiry);
   const host = createReplicaHost({
     world,
     journal,
@@ -416,9 +418,10 @@ async function openCore(parts: Parts, network: PeerNetwork | null, begun: Begun)
     onLostCommand: (index) => loss.onLostCommand(index, journal),
     ...ways,
     ...(opened.dir !== null && { keep: setAsideIn(opened.dir, spareBytes) }),
-    ...(opened.dir !== null && { unconfirmed: new UnconfirmedRecords(opened.dir, { world, log }) }),
+    unconfirmed,
   });
   begun.open.unshift(host);
+  unconfirmed?.prune();
   tellDowntime(host.clock.unconfirmedMs, log);
   host.onDamage(({ logId, identity: replica, fault }) =>
     log.write("error", fault.message, { log: logId, ...replica }),

@@ -20,6 +20,7 @@ const fileBytesMin = 16 * 1024;
 const listingPauseMs = 10_000;
 
 interface UnconfirmedParts {
+  /** The time by which records expire: the machine's may be a month ahead. */
   readonly world: Pick<World, "now">;
   readonly log: Pick<Log, "write">;
   readonly bounds?: typeof defaultBounds;
@@ -37,7 +38,6 @@ export class UnconfirmedRecords implements UnconfirmedOutlet {
     this.#dir = dir;
     this.#folder = join(dir, "set-aside", "unconfirmed");
     this.#parts = parts;
-    this.#prune();
   }
 
   /** Cost: two flushes. They must not block: a deposed leader comes with hundreds of tails. */
@@ -57,7 +57,7 @@ export class UnconfirmedRecords implements UnconfirmedOutlet {
     const words = `A replica drops records that it does not know to be committed, as is usual after a failover. If a node was restored from an older copy, they may have been acknowledged. They are kept for a while in ${file}`;
     log.write("info", words, { log: logId, offset });
     this.#sizes.set(name, Math.max(bytes.length, fileBytesMin));
-    this.#prune(name);
+    this.prune(name);
     return file;
   };
 
@@ -74,8 +74,8 @@ export class UnconfirmedRecords implements UnconfirmedOutlet {
     }
   }
 
-  /** Never throws. `newest` stays, also if the clock was set back. */
-  #prune(newest?: string): void {
+  /** Call it at a start. Never throws. `newest` stays, also if the clock was set back. */
+  prune(newest?: string): void {
     const { world, log, bounds = defaultBounds } = this.#parts;
     try {
       if (Math.abs(world.now() - this.#listedAt) >= listingPauseMs) this.#measure();

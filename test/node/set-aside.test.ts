@@ -17,6 +17,7 @@ import { setFormerAside, setTwinAside } from "../../src/node/former-data.ts";
 import { startNode, type RunningNode } from "../../src/node/node.ts";
 import { setAsideIn } from "../../src/node/set-aside.ts";
 import { UnconfirmedRecords } from "../../src/node/unconfirmed-records.ts";
+import { systemWorld, withWallClock } from "../../src/world.ts";
 import { batchOf } from "../broker/batches.ts";
 import { runLine } from "../cli/memory-terminal.ts";
 import { FolderJournal } from "../journal/folder-journal.ts";
@@ -148,7 +149,7 @@ test("unconfirmed records can be read, warn nobody, and are bounded by size and 
     const left = () => readdirSync(dirname(files[0])).toSorted();
     expect(left()).toEqual([basename(files[1]), basename(files[2])]);
     now += 100;
-    open();
+    open().prune();
     expect(left()).toEqual([basename(files[2])]);
     const { out } = await runLine(`consume t --file ${files[2]} --json`);
     expect(JSON.parse(out)).toMatchObject({ partition: 3, value: "c" });
@@ -157,6 +158,30 @@ test("unconfirmed records can be read, warn nobody, and are bounded by size and 
     rmSync(dir, { recursive: true });
   }
 });
+
+test("a start deletes old unconfirmed records, but none by a clock that nothing has confirmed", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "rivulet-aside-"));
+  const monthMs = 31 * 24 * 3_600_000;
+  const run = async (aheadMs: number): Promise<void> => {
+    const world = withWallClock(systemWorld, () => Date.now() + aheadMs);
+    const http = { host: "127.0.0.1", port: 0, loopback: true };
+    const node = await startNode({ storage: { dir }, http, version: "0", world });
+    await (node as RunningNode).stop({ graceMs: 0 });
+  };
+  try {
+    await run(0);
+    const folder = join(dir, "set-aside", "unconfirmed");
+    mkdirSync(folder, { recursive: true });
+    const [old, recent] = [monthMs, 0].map((ageMs) => `${Date.now() - ageMs}_t-0_7.log`);
+    for (const name of [old, recent]) writeFileSync(join(folder, name), "");
+    for (const aheadMs of [monthMs, monthMs, 0]) {
+      await run(aheadMs);
+      expect(readdirSync(folder)).toEqual([recent]);
+    }
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
+}, 30_000);
 
 test("copies in a row keep the bound without listing the folder each time", async () => {
   const dir = mkdtempSync(join(tmpdir(), "rivulet-aside-"));
