@@ -54,7 +54,7 @@ export interface BucketsParts {
   readonly reachable: (nodeId: number) => boolean;
   /** Between two looks whether a copy of this node runs, ms. */
   readonly intervalMs: number;
-  /** Hears that one does, after each look. */
+  /** Hears that one does, after each look, and that the first look has failed. */
   readonly onFault: (fault: Fault) => void;
 }
 
@@ -187,6 +187,7 @@ export class Buckets {
       write: (token) => this.#writeClaim(own(), token),
       markAbsent: (mark) => this.#markAbsent(region, mark),
       onTwin: () => onFault(new Fault("policy_violation", twin)),
+      onUnusable: onFault,
     });
   }
 

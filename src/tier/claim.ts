@@ -30,6 +30,8 @@ export interface ClaimParts {
   /** Sees that the keys of absent nodes hold the mark, if that is this node's task. Rejects with a Fault. */
   readonly markAbsent: (mark: Uint8Array) => Promise<void>;
   readonly onTwin: () => void;
+  /** The first write has failed, or its reading back: most likely the bucket or its key is wrong. */
+  readonly onUnusable: (fault: Fault) => void;
 }
 
 export class Claim {
@@ -49,7 +51,8 @@ export class Claim {
     this.#parts = parts;
     this.#token = parts.world.randomBytes(tokenBytes / 2).toHex();
     this.#mark = `absent ${parts.recovery}`.padEnd(tokenBytes);
-    this.#timer = parts.world.setTimer(parts.intervalMs, () => void this.#tick());
+    const first = (): void => void this.#tick(parts.onUnusable);
+    this.#timer = parts.world.setTimer(parts.intervalMs, first);
   }
 
   /** Objects may be deleted. */
@@ -62,15 +65,16 @@ export class Claim {
     this.#timer = null;
   }
 
-  async #tick(): Promise<void> {
+  async #tick(onFault?: (fault: Fault) => void): Promise<void> {
     const { world, intervalMs, read, write } = this.#parts;
-    // The store's faults are told by the uploads.
+    // The store's later faults are told by the uploads.
     const found = this.#isWritten ? await read().then(textOf, ignoreFault) : null;
     if (found === this.#token) this.#readsLeft = Math.max(0, this.#readsLeft - 1);
     else {
       // A node that is only cut off gets its own cluster's mark: it deletes nothing meanwhile, but has no twin.
       this.#doubt(found === this.#mark ? null : found);
       const written = write(Buffer.from(this.#token)).then(read);
+      written.catch((fault: Fault) => this.#timer && onFault?.(fault));
       this.#isWritten = (await written.then(textOf, ignoreFault)) === this.#token;
     }
     void this.#markAbsent();

@@ -55,6 +55,14 @@ test("regions that share a bucket do not take each other for copies of the node,
   expect(bucket.objects.size).toBe(0);
 });
 
+test("a bucket that takes no write is told of once, before anything is uploaded", async () => {
+  const { world, bucket, faults, start } = oneObject();
+  bucket.put = () => Promise.reject(new Error("NoSuchBucket"));
+  start();
+  await world.run(10_500);
+  expect(faults).toEqual([expect.stringContaining("NoSuchBucket")]);
+});
+
 test("a failure says why, also where Deno has that in the cause", async () => {
   const { world, bucket, start } = oneObject();
   const thrown = new TypeError("fetch failed", { cause: new Error("Connection refused") });
