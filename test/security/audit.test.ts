@@ -95,6 +95,16 @@ test("what other products' APIs change is told once, and what they refuse is not
   expect(told).toEqual(changes.map(([line]) => line));
 }, 30_000);
 
+test("each statement that changes SQL's catalogue is told, and no other", async () => {
+  await using node = await startSecureNode();
+  const sql =
+    "CREATE TYPE a AS INT; SHOW TYPES; CREATE TYPE IF NOT EXISTS a AS INT; TERMINATE ALL; PAUSE ALL; DROP TYPE a; DROP TYPE a;";
+  await (await node.send(node.admin, "POST /v1/sql", { sql })).text();
+  await node.send(node.admin, "PUT /v1/topics/t", {});
+  const events = await eventsUpTo(node, "ensureTopic");
+  expect(events.filter(({ subject }) => subject === "runSql")).toHaveLength(2);
+}, 30_000);
+
 test("observing leaves topics open, and says what it would refuse", async () => {
   await using node = await startSecureNode({ auth: { mode: "observe" } });
   expect((await node.send("rv_wrong", "PUT /v1/topics/t")).status).toBe(201);

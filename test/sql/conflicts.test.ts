@@ -20,7 +20,8 @@ test("of thirty changes of the catalogue at once, each is planned twice at most"
       yield { type: "prepared", plan, done: { type: "done" } };
     },
   };
-  const parts = { jobs, world, signal: new AbortController().signal, confirmCaller() {} } as never;
+  const { signal } = new AbortController();
+  const parts = { jobs, world, signal, confirmCaller() {}, onChanged() {} } as never;
   const runs = Array.from({ length: 30 }, () =>
     new Script(parts, { sql: "CREATE TYPE t AS INT" }).run(),
   );

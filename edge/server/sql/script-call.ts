@@ -15,6 +15,7 @@ import { Script, type ScriptParts } from "../../../src/sql/server/script.ts";
 import { within } from "../../../src/world.ts";
 import type { SqlRequest } from "../../contract/sql-lines.ts";
 import type { HttpAnswer } from "../../http/message.ts";
+import { auditChange } from "../audit-change.ts";
 import { confirmCaller } from "../leaving.ts";
 import { weightOfValue } from "../object-turn.ts";
 import type { RouteContext } from "../route-context.ts";
@@ -59,6 +60,7 @@ export class ScriptCall {
       confirmCaller: async () => void granted(await confirmCaller(call)),
       step: () => call.step(),
       throttleRead: async () => void granted(await throttle(call, "consumer_byte_rate")),
+      onChanged: () => auditChange(call),
       signal: this.#signal,
     };
   }

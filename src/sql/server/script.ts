@@ -45,6 +45,8 @@ export interface ScriptParts {
   readonly step: () => Promise<void>;
   /** Waits until the caller's quota lets it read, or rejects with a Fault. A Worker meets that at the door. */
   readonly throttleRead: () => Promise<void>;
+  /** Hears of each statement that has changed the catalogue. */
+  readonly onChanged: () => void;
   /** The caller has gone. */
   readonly signal: AbortSignal;
 }
@@ -205,12 +207,11 @@ export class Script {
     const specs = id === undefined ? all : [stored.query(id)];
     for (const { config } of specs) rights.demand("alter", aclNameOf(config.sink.name));
     const target = kind === "pause" ? "paused" : "running";
+    const put = specs.map((spec) => ({ ...spec, target }) as const);
     const isWritten =
       kind === "terminate"
         ? await this.#commit(specs.flatMap(({ config }) => termination(config, stored.catalogue)))
-        : this.#took(
-            await stored.write({ put: specs.map((spec) => ({ ...spec, target })), remove: [] }),
-          );
+        : this.#took(put.length > 0 ? await stored.write({ put, remove: [] }) : stored);
     const ids = specs.map(({ config }) => config.id).join(", ") || "no query";
     const message = `${{ terminate: "Terminated", pause: "Paused", resume: "Resumed" }[kind]} ${ids}`;
     return isWritten
@@ -283,6 +284,7 @@ export class Script {
   }
 
   #took(written: StoredCatalogue | null): boolean {
+    if (written !== null && written !== this.#stored) this.#parts.onChanged();
     if (written !== null) [this.#stored, this.#conflicts] = [written, 0];
     else if (++this.#conflicts > conflictsMax)
       throw new Fault("overloaded", "Too many statements change the catalogue at once");
