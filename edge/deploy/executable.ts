@@ -9,13 +9,12 @@
 import type { BunPlugin } from "bun";
 import { readFileSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
-import process from "node:process";
 import { workerFiles } from "../../src/program-files.ts";
 import {
   addonFor,
   bunFor,
   packageRoot,
-  platformNamed,
+  platformsAsked,
   thisPlatform,
   type AddonUser,
   type Platform,
@@ -109,7 +108,7 @@ function withAddon(text: string, addon: string): string {
 }
 
 if (import.meta.main) {
-  const name = process.argv.at(2);
-  const { path } = await buildExecutable(name === undefined ? thisPlatform() : platformNamed(name));
+  const [platform = thisPlatform()] = platformsAsked("bun edge/deploy/executable.ts [PLATFORM]");
+  const { path } = await buildExecutable(platform);
   console.log(path);
 }

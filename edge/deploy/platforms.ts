@@ -33,17 +33,25 @@ export const addonPrefixes = {
 
 export type AddonUser = keyof typeof addonPrefixes;
 
-/** Throws where there is none of that name. */
-export function platformNamed(name: string): Platform {
-  if (Object.hasOwn(platforms, name)) return name as Platform;
-  throw new Error(`A platform is one of ${Object.keys(platforms).join(", ")}, got "${name}"`);
+const isPlatform = (name: string): name is Platform => Object.hasOwn(platforms, name);
+
+/** Those on the command line. Anything else there ends the process, with the usage. */
+export function platformsAsked(usage: string): readonly Platform[] {
+  const names = process.argv.slice(2);
+  if (names.every(isPlatform)) return names;
+  process.stderr.write(
+    `Usage: ${usage}\nPLATFORM is one of ${Object.keys(platforms).join(", ")}\n`,
+  );
+  return process.exit(names.includes("--help") ? 0 : 2);
 }
 
 export function thisPlatform(): Platform {
   // Of this process: a machine may have both C libraries.
   const isMusl =
     process.platform === "linux" && readFileSync("/proc/self/maps", "utf8").includes("ld-musl");
-  return platformNamed(`${process.platform}-${process.arch}${isMusl ? "-musl" : ""}`);
+  const name = `${process.platform}-${process.arch}${isMusl ? "-musl" : ""}`;
+  if (isPlatform(name)) return name;
+  throw new Error(`There is no executable for ${name}`);
 }
 
 export const bunPackage = (platform: Platform): string => `@oven/bun-${platforms[platform].bun}`;

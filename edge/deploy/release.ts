@@ -10,7 +10,6 @@
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import process from "node:process";
 import { gzipSync } from "node:zlib";
 import manifest from "../../package.json" with { type: "json" };
 import { buildExecutable } from "./executable.ts";
@@ -20,14 +19,14 @@ import {
   bunPackage,
   locked,
   packageRoot,
-  platformNamed,
   platforms,
+  platformsAsked,
   type AddonUser,
   type Platform,
 } from "./platforms.ts";
 
-const named = process.argv.slice(2);
-const wanted = (named.length > 0 ? named : Object.keys(platforms)).map(platformNamed);
+const named = platformsAsked("bun edge/deploy/release.ts [PLATFORM ...]");
+const wanted = named.length > 0 ? named : (Object.keys(platforms) as Platform[]);
 const folder = join(packageRoot, "out", "release");
 const sums: string[] = [];
 

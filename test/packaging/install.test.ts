@@ -1,4 +1,4 @@
-// edge/deploy/install.sh, against a release whose executable is a script.
+// edge/deploy/install.sh, against a release whose executable is a script; and the scripts that make a release.
 
 import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -26,6 +26,12 @@ function install({ program = good, scheme = "file", sums }: Release) {
   expect(readdirSync(bin)).toEqual(["rivulet"]);
   return { exitCode, err: String(stderr), installed: readFileSync(join(bin, "rivulet"), "utf8") };
 }
+
+test.each(["executable.ts", "release.ts"])("%s --help says how it is used", (file) => {
+  const script = join(packageRoot, "edge/deploy", file);
+  const { stderr } = Bun.spawnSync([process.execPath, script, "--help"]);
+  expect(String(stderr)).toMatch(/^Usage: .*\nPLATFORM is one of linux-x64, .*\n$/);
+});
 
 test("it installs this machine's executable", () => {
   expect(install({})).toEqual({ exitCode: 0, err: "", installed: good });
