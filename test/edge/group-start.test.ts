@@ -7,6 +7,7 @@ test("a poll that its repeat has overtaken does not begin at a later end", async
   const node = await openDoor();
   await using _ = { [Symbol.asyncDispose]: () => node.close() };
   await node.ask("POST /v1/topics", { name: "orders", partitions: 1 });
+  await node.ask("PATCH /v1/groups/billing/configs", { "consumer.assignment.interval.ms": 0 });
   const wants = { topics: ["orders"], from: "latest" };
   const { token } = (await node.ask("POST /v1/groups/billing/join", wants)).json;
   await node.ask("PATCH /v1/topics/orders", { partitions: 2 });
@@ -16,7 +17,6 @@ test("a poll that its repeat has overtaken does not begin at a later end", async
     await node.ask("POST /v1/topics/orders/partitions/1/records", { records: [{ value: "new" }] });
   };
   let repeated: Promise<void> | undefined;
-  const isRepeated = (): boolean => repeated !== undefined;
   const currentBounds: Broker["records"]["currentBounds"] = (...asked) =>
     (repeated ??= repeat()).then(() => node.broker.records.currentBounds(...asked));
   const broker = overriding(node.broker, { records: { currentBounds } });
@@ -26,12 +26,9 @@ test("a poll that its repeat has overtaken does not begin at a later end", async
     body: JSON.stringify({ token }),
     headers: { "content-type": "application/json" },
   };
-  // The group assigns at most once a second.
-  while (!isRepeated()) {
-    await Bun.sleep(20);
-    await door.fetch(new Request("http://127.0.0.1:7480/v1/groups/billing/poll", poll));
-  }
+  await door.fetch(new Request("http://127.0.0.1:7480/v1/groups/billing/poll", poll));
   door.close();
+  expect(repeated).toBeDefined();
 
   const { json } = await node.ask("GET /v1/groups/billing/offsets");
   expect(json.items).toMatchObject([{ offset: 0 }, { partition: 1, offset: 0 }]);
