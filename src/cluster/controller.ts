@@ -10,7 +10,7 @@
 // understand: behind a rise to a level that it cannot do the state stands still, and says why. Left to others: what a
 // command does (cluster-state.ts), placement (placement.ts), bringing about what the state wants (reconciler.ts).
 
-import { assert } from "../assert.ts";
+import { assert, Bug } from "../assert.ts";
 import { controllerLogId } from "../consensus/identity.ts";
 import { Proposer } from "../consensus/proposer.ts";
 import type { InitialMembers, Replica, ReplicaHost, Role } from "../consensus/replica.ts";
@@ -385,8 +385,9 @@ export class Controller implements StateMachine {
           if (arrived.ok || (arrived.code !== "request_timed_out" && !this.#isSuperseded)) return;
         } while (!this.#isSuperseded);
       }
-    } catch {
+    } catch (thrown) {
       // The damage stays, and is told by the host.
+      if (thrown instanceof Bug) throw thrown;
     } finally {
       this.#renewing = false;
     }

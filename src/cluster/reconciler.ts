@@ -13,7 +13,7 @@
 // Nothing happens for logs that are as they should be: the tick costs a look at the logs led here. Left to
 // others: what is wanted (planner.ts), how a replica is opened (the owner of the logs).
 
-import { unreachable } from "../assert.ts";
+import { Bug, unreachable } from "../assert.ts";
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import { flushMsMax } from "../consensus/liveness/node-health.ts";
 import type { Replica, ReplicaHost } from "../consensus/replica.ts";
@@ -275,7 +275,7 @@ export class Reconciler {
     });
   }
 
-  /** Never rejects: what failed is tried again by the tick. */
+  /** Rejects only for a bug: what failed is tried again by the tick. */
   async #work(logId: string): Promise<void> {
     const { controller, host, logs } = this.#parts;
     try {
@@ -286,8 +286,9 @@ export class Reconciler {
       if (replica?.damaged === true) await this.replaceDamaged(logId, replica.identity);
       if (replica?.ready === true) await this.#lead(replica);
       else await this.#wakeWhenDue(logId);
-    } catch {
-      // The fault shows where it came from: the journal's health, the log's role.
+    } catch (thrown) {
+      // A fault shows where it came from: the journal's health, the log's role.
+      if (thrown instanceof Bug) throw thrown;
     }
   }
 

@@ -8,6 +8,7 @@
 // and takes no earlier one away: its recovery may break off. One that breaks off before its notices costs haltMs.
 // Left to others: the files (recovering.ts), what an order does.
 
+import { Bug } from "../assert.ts";
 import type { Controller } from "../cluster/controller.ts";
 import { endOrder, type RecoveryOrder } from "../cluster/recovery-order.ts";
 import type { Survivor } from "../cluster/recovery.ts";
@@ -173,7 +174,8 @@ export class SurvivingNode implements Survivor {
         this.#callOff((one) => one === notice);
         if (this.#inDoubt !== undefined) return this.#haltFor(againMs);
       }
-    } catch {
+    } catch (thrown) {
+      if (thrown instanceof Bug) throw thrown;
       // The disk takes no file now.
       return this.#stayHalted();
     }
@@ -224,14 +226,15 @@ export class SurvivingNode implements Survivor {
     );
   }
 
-  /** Does the second half of this start's order, again and again until it succeeds or the node stops. Never rejects. */
+  /** Does the second half of this start's order, again and again until it succeeds or the node stops. Rejects only for a bug. */
   async end(controller: Controller): Promise<void> {
     while (this.#order !== null && !this.#closed)
       try {
         await endOrder(this.#order, controller);
         if (!this.#closed) forgetOrder(this.#parts.dir, this.#notices);
         this.#order = null;
-      } catch {
+      } catch (thrown) {
+        if (thrown instanceof Bug) throw thrown;
         await sleep(this.#parts.world, againMs);
       }
   }
