@@ -220,10 +220,9 @@ async function read(
       if (!call.may("read", { type: "topic", name }))
         return { error: errorCodes.topicAuthorizationFailed };
       if (needsMetadata) return { error: errorCodes.notLeaderOrFollower };
-      if (
-        one.partition < 0 ||
-        one.partition >= (services.broker.topics.named(name)?.partitions ?? 0)
-      )
+      // The broker would refuse it too, and so end the wait for the others.
+      const partitions = services.broker.topics.named(name)?.partitions ?? 0;
+      if (one.partition < 0 || one.partition >= partitions)
         return { error: errorCodes.unknownTopicOrPartition };
       if (region !== "") {
         const place = { topic: name, partition: one.partition, offset: one.fetchOffset };
