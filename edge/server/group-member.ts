@@ -511,8 +511,14 @@ export function placesOf(topics: readonly OfTopic<PartitionOffset>[]) {
   );
 }
 
-function offsetsOf(held: readonly Held[]): readonly OfTopic<PartitionOffset>[] {
-  return byTopic(held, ({ partition, next: offset }) => {
-    return { partition, offset, leaderEpoch: -1, metadata: "" };
+function offsetsOf(held: readonly Held[]): RequestOf<"poll">["done"] {
+  return byTopic(held, ({ partition, start, next: offset }) => {
+    return {
+      partition,
+      offset,
+      leaderEpoch: -1,
+      metadata: "",
+      ...(start < 0 && { isBeginning: true as const }),
+    };
   });
 }

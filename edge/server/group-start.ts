@@ -7,10 +7,11 @@
 
 import { catchUpWith } from "../../src/broker/late-metadata.ts";
 import type { PartitionBounds } from "../../src/broker/broker.ts";
-import type { OfTopic } from "../../src/broker/groups.ts";
+import type { FetchedOffset, OfTopic } from "../../src/broker/groups.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { From, GroupMember, Held } from "./group-member.ts";
 import { fetchOffsets } from "./group-requests.ts";
+import { keyOf } from "./group-token.ts";
 import { logStartBehind } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
 
@@ -21,31 +22,35 @@ export async function placeNew(call: RouteContext, member: GroupMember): Promise
   if (missing.length === 0) return null;
   const told = await fetchOffsets(call, missing);
   if (!told.ok) return told;
-  const placed: Held[] = [];
-  const unset: OfTopic<number>[] = [];
-  for (const { topic, topicId, partitions: all } of told.topics) {
-    const partitions = all.filter(({ isUnstable }) => isUnstable !== true);
-    const without = partitions.filter(({ offset }) => offset < 0);
-    for (const { partition, offset } of partitions)
-      if (offset >= 0) placed.push({ topic, topicId, partition, start: offset, next: offset });
-    if (without.length === 0) continue;
-    unset.push({ topic, topicId, partitions: without.map(({ partition }) => partition) });
-  }
+  const placed = positionsIn(told.topics);
+  const unset = told.topics.flatMap(({ topic, topicId, partitions: all }) => {
+    const without = all.filter(({ offset, isUnstable }) => offset < 0 && isUnstable !== true);
+    const partitions = without.map(({ partition }) => partition);
+    return partitions.length === 0 ? [] : [{ topic, topicId, partitions }];
+  });
   const caughtUp = await catchUpWith(call.services.broker, placed);
   if (!caughtUp.ok) return caughtUp;
   member.place(placed);
   if (unset.length === 0) return null;
   if (from === "none") return noOffset(call.group, unset[0]);
   const begun = (await Promise.all(unset.map((one) => beginnings(call, one, from)))).flat();
-  if (from === "latest") {
-    // A repeat may have overtaken this request: a later end would pass over records that it has handed out.
-    const again = await fetchOffsets(call, unset);
-    if (!again.ok) return again;
-    const stored = again.topics.flatMap(({ partitions }) => partitions);
-    if (stored.some(({ offset }) => offset >= 0)) return await placeNew(call, member);
-  }
   member.place(begun);
-  return await member.speak();
+  const refusal = await member.speak();
+  if (refusal !== null || from !== "latest" || begun.length === 0) return refusal;
+  // A repeat of this request may have committed another end first, and handed out what follows it.
+  const stored = await fetchOffsets(call, unset);
+  if (!stored.ok) return stored;
+  const held = new Set(member.held.map(keyOf));
+  member.place(positionsIn(stored.topics).filter((one) => held.has(keyOf(one))));
+  return null;
+}
+
+function positionsIn(topics: readonly OfTopic<FetchedOffset>[]): Held[] {
+  return topics.flatMap(({ topic, topicId, partitions }) =>
+    partitions
+      .filter(({ offset, isUnstable }) => offset >= 0 && isUnstable !== true)
+      .map(({ partition, offset }) => ({ topic, topicId, partition, start: offset, next: offset })),
+  );
 }
 
 function noOffset(group: string, { topic, partitions }: OfTopic<number>): Refusal {

@@ -255,7 +255,8 @@ interface Exchanges {
    *  while nothing that was done went to somebody else. */
   poll: {
     request: Exchanges["consumerHeartbeat"]["request"] & {
-      readonly done: readonly OfTopic<PartitionOffset>[];
+      /** `isBeginning`: only where the group has no offset yet. Older versions ignore it. */
+      readonly done: readonly OfTopic<PartitionOffset & { readonly isBeginning?: true }>[];
     };
     answer: Exchanges["consumerHeartbeat"]["answer"] & {
       /** `since`: the epochs from which on the member has had each partition without a break. */

@@ -3,7 +3,9 @@ import type { Broker } from "../../src/broker/broker.ts";
 import { openDoor, overriding } from "./harness.ts";
 import { createDoor } from "./web-door.ts";
 
-test("a poll that its repeat has overtaken does not begin at a later end", async () => {
+const headers = { "content-type": "application/json" };
+
+test("of a poll and its repeat that find different ends, both begin where the first commit says", async () => {
   const node = await openDoor();
   await using _ = { [Symbol.asyncDispose]: () => node.close() };
   await node.ask("POST /v1/topics", { name: "orders", partitions: 1 });
@@ -12,24 +14,35 @@ test("a poll that its repeat has overtaken does not begin at a later end", async
   const { token } = (await node.ask("POST /v1/groups/billing/join", wants)).json;
   await node.ask("PATCH /v1/topics/orders", { partitions: 2 });
 
-  const repeat = async (): Promise<void> => {
-    await node.ask("POST /v1/groups/billing/poll", { token });
-    await node.ask("POST /v1/topics/orders/partitions/1/records", { records: [{ value: "new" }] });
+  const poll = async (broker: Broker) => {
+    const door = createDoor({ ...node, broker });
+    const request = { method: "POST", headers, body: JSON.stringify({ token }) };
+    const answer = await door.fetch(
+      new Request("http://localhost/v1/groups/billing/poll", request),
+    );
+    door.close();
+    return await answer.json();
   };
-  let repeated: Promise<void> | undefined;
-  const currentBounds: Broker["records"]["currentBounds"] = (...asked) =>
-    (repeated ??= repeat()).then(() => node.broker.records.currentBounds(...asked));
-  const broker = overriding(node.broker, { records: { currentBounds } });
-  const door = createDoor({ ...node, broker });
-  const poll = {
-    method: "POST",
-    body: JSON.stringify({ token }),
-    headers: { "content-type": "application/json" },
+  /** A poll whose commit of a beginning waits for go(). */
+  const halted = async () => {
+    const [reached, free] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const ask: Broker["groups"]["ask"] = async (request, how) => {
+      if ("done" in request && (request.done as unknown[]).length > 0) {
+        reached.resolve();
+        await free.promise;
+      }
+      return await node.broker.groups.ask(request, how);
+    };
+    const answer = poll(overriding(node.broker, { groups: { ask } }));
+    await reached.promise;
+    return { go: () => (free.resolve(), answer) };
   };
-  await door.fetch(new Request("http://127.0.0.1:7480/v1/groups/billing/poll", poll));
-  door.close();
-  expect(repeated).toBeDefined();
 
+  const repeat = await halted();
+  await node.ask("POST /v1/topics/orders/partitions/1/records", { records: [{ value: "new" }] });
+  const first = await halted();
+  await repeat.go();
+  expect(await first.go()).toMatchObject({ records: [{ value: "new" }] });
   const { json } = await node.ask("GET /v1/groups/billing/offsets");
   expect(json.items).toMatchObject([{ offset: 0 }, { partition: 1, offset: 0 }]);
 });

@@ -47,11 +47,11 @@ export function newlyDone(
   const pendingOffset = pendingOffsetOf(states, groupId);
   return done.flatMap(({ topic, topicId, partitions }) => {
     const ofTopic = stored?.get(topic)?.topicId === topicId ? stored.get(topic) : undefined;
-    const further = partitions.filter(
-      ({ partition, offset }) =>
-        offset > (offsetOf(ofTopic, partition)?.offset ?? -1) &&
-        offset >= (pendingOffset(topic, partition) ?? -1),
-    );
+    const further = partitions.filter(({ partition, offset, isBeginning = false }) => {
+      const committed = offsetOf(ofTopic, partition)?.offset ?? -1;
+      if (isBeginning && committed >= 0) return false;
+      return offset > committed && offset >= (pendingOffset(topic, partition) ?? -1);
+    });
     return further.length === 0 ? [] : [{ topic, topicId, partitions: further }];
   });
 }
