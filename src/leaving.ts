@@ -17,6 +17,8 @@ interface Behalf {
   signal: AbortSignal | null;
   /** Monotonic ms. */
   graceEnd: number;
+  /** Its work has settled, and it was not released before. */
+  isAnswered?: boolean;
   /** Why the door would not let it in now. Left out: auth is off, or its right is confirmed. */
   lapsed?: (() => Refusal | null) | undefined;
 }
@@ -30,6 +32,7 @@ export async function onBehalfOf<T>(of: Readonly<Behalf>, work: () => T | Promis
   try {
     return await callers.run(caller, work);
   } finally {
+    caller.isAnswered = caller.signal !== null;
     caller.signal = null;
   }
 }
@@ -39,9 +42,19 @@ export function forNobody<T>(work: () => T): T {
   return callers.run({ signal: null, graceEnd: 0 }, work);
 }
 
-/** hasCallerLeft() of this caller, for a change that is written in a batch with those of others. */
+/** hasCallerLeft() of this caller, for a change with several tries or in a batch with those of others. It has also left when its
+ *  door has stopped waiting for the change, and has answered. */
 export function rememberCaller(): typeof hasCallerLeft {
-  return AsyncLocalStorage.bind(hasCallerLeft);
+  const caller = callers.getStore();
+  if (caller === undefined || caller.signal === null) return () => false;
+  return (now) =>
+    (caller.isAnswered === true || caller.signal?.aborted === true) && now >= caller.graceEnd;
+}
+
+/** Runs later work for this caller, as from a queue that others share. */
+export function carryCaller(): typeof forNobody {
+  const caller = callers.getStore();
+  return caller === undefined ? forNobody : (work) => callers.run(caller, work);
 }
 
 /** The deciding step is made: the rest follows, whether or not the caller stays. */
@@ -52,8 +65,7 @@ export function releaseCaller(): void {
 
 /** `now`: monotonic ms. False outside onBehalfOf(). */
 export function hasCallerLeft(now: number): boolean {
-  const caller = callers.getStore();
-  return caller?.signal?.aborted === true && now >= caller.graceEnd;
+  return rememberCaller()(now);
 }
 
 /** A node that lags lets in a revoked key, which could make itself a new one. This asks the door again, also after it has given
@@ -75,6 +87,12 @@ export function confirmRight(cluster: {
 }): Promise<Refusal | null> | null {
   const lapsed = rememberRight();
   return lapsed && cluster.catchUp().then((caughtUp) => (caughtUp.ok ? lapsed() : caughtUp));
+}
+
+/** The deciding step is made, but the next one could undo later work too: it gets a grace of its own. */
+export function renewGrace(now: number): void {
+  const caller = callers.getStore();
+  if (caller !== undefined) caller.graceEnd = now + graceMs;
 }
 
 /** At a node that is cut off: who leaves it goes on elsewhere. */

@@ -256,6 +256,7 @@ export class GroupMember {
   async leave(): Promise<Refusal | null> {
     const done = this.#held.filter(isUncommitted);
     if (done.length > 0) {
+      // Not forCaller(): it also speaks for one who has hung up.
       const answer = await this.#ask({ done, owned: [] });
       const refusal = answer.ok ? null : await this.#fenced(answer, done);
       if (refusal !== null && !isHarmless(refusal)) return refusal;

@@ -286,7 +286,7 @@ export class ClusterView {
     if (leaderId === 0 || leaderId === nodeId)
       return refuse("not_leader_or_follower", "The controller has no leader that could hand over");
     const asked = { to: leaderId, logId: controllerLogId, timeoutMs: transferMs };
-    return await logs.peers.ask(verbs.transfer, { toNode }, asked);
+    return await logs.peers.ask(verbs.transfer, { toNode }, asked, { expires: true });
   }
 
   async #controllerGroup(isLocal: boolean): Promise<ControllerStatus> {

@@ -18,9 +18,10 @@ import type {
 import { readEnd, type Freshness, type PartitionBounds as LogBounds } from "../partition/append.ts";
 import type { KnownProducer } from "../partition/producers.ts";
 import { fullAmong, type FullNodesParts } from "./full-nodes.ts";
+import type { PartitionLog } from "./partition-log.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import { lags } from "./regions/regions.ts";
-import { verbs } from "./partition-verbs.ts";
+import { verbs, type Verb } from "./partition-verbs.ts";
 import { unknownPartition, unknownTopic } from "./unknown-names.ts";
 import type { Topic, Topics } from "./topics.ts";
 
@@ -36,6 +37,8 @@ const notDeletedInTime = refuse(
   `Cannot delete records: no majority of the replicas has stored that within ${deleteMsMax} ms. It may still happen`,
   { sideEffects: "unknown" },
 );
+/** The end may have been found after the caller had left. */
+const deleteAll = { ...verbs.deleteRecords, mayUndo: () => true };
 const withoutMajority: ReadonlySet<Code> = new Set(["request_timed_out", "not_leader_or_follower"]);
 
 export interface OffsetsParts extends FullNodesParts {
@@ -124,9 +127,7 @@ export class Offsets {
       const detail = `Cannot delete records of ${name}: its cleanup.policy is compact. Write a tombstone, or set compact,delete (with retention.ms=-1, or old keys expire too)`;
       return refuse("policy_violation", detail);
     }
-    const deleting = log.atLeader(verbs.deleteRecords, { before }, deleteMsMax);
-    // A leader on this node would wait until it has a majority.
-    const outcome = (await within(this.#parts.world, deleteMsMax, deleting)) ?? notDeletedInTime;
+    const outcome = await this.#delete(log, before);
     if (outcome.ok || !withoutMajority.has(outcome.code)) return outcome;
     // A full replica that has missed records cannot store the deletion, which stands behind them in the log.
     const full = fullAmong(this.#parts, this.#parts.assignments.of(log.logId)).join(", ");
@@ -135,6 +136,25 @@ export class Offsets {
       `Cannot delete records of ${name}-${partition} yet: that needs a majority of its replicas, and the disk is full on node ${full}. ` +
       "Start the nodes that are down, make room on the full disk, or delete a whole topic";
     return refuse("storage_full", detail, { sideEffects: outcome.sideEffects });
+  }
+
+  /** "All" becomes an offset before it is passed on: it may arrive behind its repeat, and behind what was written since. */
+  async #delete(log: PartitionLog, before: number) {
+    const { world } = this.#parts;
+    const until = world.monotonic() + deleteMsMax;
+    const ask = async <Q extends object, A extends { readonly ok: true }>(
+      verb: Verb<Q, A>,
+      question: Q,
+    ) => {
+      const leftMs = Math.max(0, until - world.monotonic());
+      // A leader on this node would wait until it has a majority.
+      return (
+        (await within(world, leftMs, log.atLeader(verb, question, leftMs))) ?? notDeletedInTime
+      );
+    };
+    if (before >= 0) return await ask(verbs.deleteRecords, { before });
+    const end = await ask(verbs.bounds, { consistency: "linearizable" });
+    return end.ok ? await ask(deleteAll, { before: end.bounds.highWatermark }) : end;
   }
 }
 

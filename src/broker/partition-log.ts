@@ -15,7 +15,7 @@
 
 import { lengthOf } from "../bytes/join.ts";
 import { doubted, refusalOf, type Refusal } from "../errors.ts";
-import { givenUp, hasCallerLeft } from "../leaving.ts";
+import { givenUp, rememberCaller } from "../leaving.ts";
 import { PageSize } from "../page-size.ts";
 import {
   emptyBounds,
@@ -308,6 +308,7 @@ export class PartitionLog {
     const { finder } = this;
     const until = world.monotonic() + timeoutMs;
     const mayUndo = verb.mayUndo?.(question) ?? !verb.repeatable(question);
+    const hasLeft = mayUndo ? rememberCaller() : null;
     /** A try may have had its effect, whatever the later ones hear. */
     let isInDoubt = false;
     const refused = (refusal: Refusal): Refusal => (isInDoubt ? doubted(refusal) : refusal);
@@ -315,7 +316,7 @@ export class PartitionLog {
       const left = Math.max(1, until - world.monotonic());
       const leader = finder.now() ?? (await finder.find(left, { skipsOffline }));
       if (typeof leader !== "number") return refused(leader);
-      if (mayUndo && hasCallerLeft(world.monotonic())) return refused(givenUp);
+      if (hasLeft?.(world.monotonic()) === true) return refused(givenUp);
       const answerMs = left + (verb.answerMs?.(question) ?? 0);
       const outcome = await this.#askAt(leader, verb, question, { timeoutMs: answerMs, mayUndo });
       // The replica here was dropped meanwhile.
@@ -543,7 +544,7 @@ export class PartitionLog {
     const { nodeId, peers } = this.#parts;
     const { logId, here } = this;
     // A batch comes whole: one that is too late once would be so at every try.
-    const how = { isPatient: verb.name === verbs.fetch.name, mayUndo };
+    const how = { isPatient: verb.name === verbs.fetch.name, expires: mayUndo };
     if (leader !== nodeId)
       return await peers.ask(verb, question, { to: leader, logId, timeoutMs }, how);
     try {

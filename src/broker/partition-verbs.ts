@@ -59,7 +59,7 @@ export interface Verb<Question, Answer extends { readonly ok: true }> extends Ca
   /** How long the leader may take beyond the wait for one, ms; left out: no longer. */
   answerMs?(question: Question): number;
   /** Late, it could undo a later change: it is not tried for a caller that has left (leaving.ts), and it expires on its way
-   *  (transport/deadlines.ts). Left out: whatever is not repeatable. */
+   *  (transport/expiring-calls.ts). Left out: whatever is not repeatable. */
   mayUndo?(question: Question): boolean;
   /** `origin`: the node that asks, unless it is this one. */
   run(

@@ -43,7 +43,7 @@ export class PeerCalls {
     call: CallShape<Question, Answer>,
     question: Question,
     { to, logId, timeoutMs }: Asked,
-    more: Pick<CallRequest, "body" | "release" | "flow" | "signal" | "isPatient" | "mayUndo"> = {},
+    more: Pick<CallRequest, "body" | "release" | "flow" | "signal" | "isPatient" | "expires"> = {},
   ): Promise<Answer | Refusal> {
     const { counters } = this;
     counters.forwarded += 1;
@@ -62,7 +62,7 @@ export class PeerCalls {
         head,
         timeoutMs,
         isPatient: more.isPatient,
-        mayUndo: more.mayUndo,
+        expires: more.expires,
         body: more.body,
         release: more.release,
         flow: more.flow,

@@ -56,6 +56,9 @@ const promptMs = 2_000;
 /** A coordinator that was found promptly still has the usual time to answer: its disk may be slow. */
 const coordinateOnceFound = { ...verbs.coordinate, answerMs: () => 10_000 };
 
+/** Who still waits asks again: the next coordinator's clock may be behind. */
+const overtaken = refuse("coordinator_load_in_progress", "A later commit has come first");
+
 export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
   const groups = groupVerbs(parts);
   const owners = new RecencyMap<number, string>();
@@ -80,7 +83,17 @@ export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
       const added = await addPartitions(parts, asked, where === "here" ? "promptly" : where);
       if (!added.ok) return added;
       const transaction = { producerId, producerEpoch, version, serial: added.serial };
-      return await groups.ask({ kind: "commitOffsets", ...commit, transaction }, { where });
+      // One that is held up on its way must not replace a later one of its transaction.
+      const place = added.time;
+      const order =
+        place === undefined
+          ? {}
+          : { order: { of: `${producerId}/${groupId}`, place, yields: true } };
+      const told = await groups.ask(
+        { kind: "commitOffsets", ...commit, transaction, ...order },
+        { where },
+      );
+      return !told.ok && told.code === "precondition_failed" ? overtaken : told;
     },
     end: (request, where) => end(parts, { kind: "end", ...request }, where),
     describe: (transactionalId, where) => ask(parts, { kind: "describe", transactionalId }, where),

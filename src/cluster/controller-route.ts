@@ -11,7 +11,7 @@
 
 import type { Replica } from "../consensus/replica.ts";
 import { refuse, refusalOf, type Code, type Refusal } from "../errors.ts";
-import { givenUp, hasCallerLeft, rememberRight } from "../leaving.ts";
+import { givenUp, rememberCaller, rememberRight } from "../leaving.ts";
 import type { Levels } from "../levels.ts";
 import type { CallResult, Calls, IncomingCall } from "../transport/calls.ts";
 import { sleep, within, type World } from "../world.ts";
@@ -87,7 +87,7 @@ export class ControllerRoute {
 
   /** Settles when the command is applied here. Never rejects. */
   submit(command: Command): Promise<Applied> {
-    const lapsed = needsRight(command) ? rememberRight() : null;
+    const lapsed = mayUndo(command) ? rememberRight() : null;
     return this.#send(command, {
       findLeader: (timeoutMs) =>
         lapsed === null ? this.#findLeader(timeoutMs) : this.#findLeaderUnless(lapsed, timeoutMs),
@@ -107,11 +107,12 @@ export class ControllerRoute {
   async #send(command: Command, way: Way): Promise<Applied> {
     const { world } = this.#access;
     const deadline = world.monotonic() + submitMsMax;
+    const hasLeft = rememberCaller();
     let pause: number = pauseMs.first;
     // Of all tries: an earlier one may still commit, whatever the last one hears.
     let sideEffects: Refusal["sideEffects"] = "none";
     for (;;) {
-      const outcome = await this.#try(command, deadline, way);
+      const outcome = await this.#try(command, { deadline, hasLeft }, way);
       if (outcome.ok) return outcome;
       this.#named = Number(outcome.members?.leader ?? 0);
       if (outcome.sideEffects !== "none") sideEffects = outcome.sideEffects;
@@ -125,14 +126,17 @@ export class ControllerRoute {
   /** One try. A refusal of this node itself, other than that it found no leader, is the last word. */
   async #try(
     command: Command,
-    deadline: number,
+    {
+      deadline,
+      hasLeft,
+    }: { readonly deadline: number; readonly hasLeft: (now: number) => boolean },
     { findLeader, settle }: Way,
   ): Promise<Applied & { readonly final?: true }> {
     const { world, nodeId } = this.#access;
     const left = (): number => deadline - world.monotonic();
     const leader = await findLeader(left());
     if (typeof leader !== "number") return isElection(leader) ? leader : { ...leader, final: true };
-    if (mayUndo(command) && hasCallerLeft(world.monotonic())) return { ...givenUp, final: true };
+    if (mayUndo(command) && hasLeft(world.monotonic())) return { ...givenUp, final: true };
     if (leader !== nodeId) return await this.#ask({ leader, command, timeoutMs: left(), settle });
     const outcome = await within(world, Math.max(0, left()), this.#target.propose(command));
     const applied = outcome?.applied ?? uncommitted;
@@ -183,7 +187,7 @@ export class ControllerRoute {
     const body = [encodeCommand(command, this.#target.levels)];
     try {
       const question = { to: leader, verb, head: null, body, timeoutMs };
-      const answer = await calls.call({ ...question, mayUndo: needsRight(command) });
+      const answer = await calls.call({ ...question, expires: mayUndo(command) });
       const told = answer.head as CommandResult;
       // A program that tells no index of what was refused is an older one.
       if (!told.ok && !(told.index > 0)) return told;
@@ -243,15 +247,13 @@ function mayTryAgain(refusal: Refusal & { readonly final?: true }, command: Comm
   return refusal.sideEffects === "none" || isRepeatable(command);
 }
 
-/** Not the empty change, which makes the one before it outlast a crash (security/store.ts). */
+/** Not what a node does by itself, perhaps set off by a caller's change. Nor the empty change, which makes the one before it outlast a
+ *  crash (security/store.ts). */
 function mayUndo(command: Command): boolean {
   if (command.kind === "changeSecurity") return command.changes.length > 0;
-  return command.kind === "createTopic" || !isRepeatable(command);
-}
-
-/** Not what a node does by itself, perhaps set off by a caller's change. */
-function needsRight(command: Command): boolean {
-  return mayUndo(command) || command.kind === "drainNode" || command.kind === "removeNode";
+  return (
+    !isRepeatable(command) || ["createTopic", "drainNode", "removeNode"].includes(command.kind)
+  );
 }
 
 /** Leadership is elsewhere or nowhere for now. */

@@ -239,7 +239,7 @@ export class Recovery {
   }
 
   async #tell(to: number, verb: string, head: unknown): Promise<void> {
-    await this.#parts.calls.call({ to, verb, head, timeoutMs: askMs, mayUndo: true });
+    await this.#parts.calls.call({ to, verb, head, timeoutMs: askMs, expires: true });
   }
 
   /** Resolves when the journal tells all that the replicas here have sent to others, and what a start would lack of the metadata. */

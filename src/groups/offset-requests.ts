@@ -67,10 +67,12 @@ export function storeOffsets(turn: Turn, request: Commit): AnswerOf<"commitOffse
 }
 
 /** False: it was held up on its way, and would undo a later one. */
-function takesPlace({ memory: { places } }: Turn, { order }: Commit): boolean {
+function takesPlace({ memory: { places } }: Turn, { order, transaction }: Commit): boolean {
   if (order === undefined) return true;
-  if (order.place < (places.get(order.of) ?? 0)) return !order.yields;
-  places.renew(order.of, order.place);
+  const [last, serial] = [places.get(order.of), transaction?.serial ?? 0];
+  // A later transaction may have another coordinator, whose clock is behind.
+  if (last !== undefined && serial <= last.serial && order.place < last.place) return !order.yields;
+  places.renew(order.of, { place: order.place, serial });
   places.keepNewest(placesMax);
   return true;
 }

@@ -24,8 +24,8 @@ export interface GroupMemory {
   readonly usage: Usage;
   readonly room: NodeRoom;
   readonly commits: CommitHistory;
-  /** The highest place in each sender's order of commits. */
-  readonly places: RecencyMap<string, number>;
+  /** The highest place in each sender's order of commits, with the serial of its transaction; 0: of none. */
+  readonly places: RecencyMap<string, { readonly place: number; readonly serial: number }>;
   /** Topics.version that each consumer group has taken into account. */
   readonly seen: Map<string, number>;
   /** Consumer groups whose next target waits for its deadline. */

@@ -8,12 +8,13 @@
 import { appendIfEndsAt, appendMs } from "../broker/conditional-append.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import type { SlabPool } from "../bytes/slab.ts";
-import { granted } from "../errors.ts";
+import { faultOf, granted } from "../errors.ts";
+import { carryCaller, forNobody, givenUp, hasCallerLeft, releaseCaller } from "../leaving.ts";
 import { nextTurn, sleep, type World } from "../world.ts";
 import { streamRecord, type Catalog, type Stream } from "./catalog.ts";
 import { s2Error, S2Error } from "./errors.ts";
 import { forward } from "./forwarding.ts";
-import { batchLimits, meteredBytes, type AppendAck } from "./records.ts";
+import { batchLimits, hasCommand, meteredBytes, type AppendAck } from "./records.ts";
 import { sequence, type Append, type Sequenced, type StreamEnd } from "./sequencing.ts";
 import { tailOf, type StreamLog } from "./stream-log.ts";
 
@@ -27,6 +28,8 @@ export interface AppenderParts {
 interface Waiting extends Append, PromiseWithResolvers<AppendAck> {
   readonly bytes: number;
   readonly from: "caller" | "node";
+  /** Of one with a command. It is written alone, and only while its caller stays. */
+  readonly forCaller: typeof forNobody | null;
 }
 
 const waitingBytesMax = 64 * batchLimits.bytesMax;
@@ -55,7 +58,8 @@ export class Appender {
       append.session.hasFailed = true;
       return Promise.reject(s2Error("unavailable", "Too many appends wait for this stream"));
     }
-    const waiting = { ...append, ...Promise.withResolvers<AppendAck>(), bytes, from };
+    const forCaller = hasCommand(append.input) ? carryCaller() : null;
+    const waiting = { ...append, ...Promise.withResolvers<AppendAck>(), bytes, from, forCaller };
     this.#waiting.push(waiting);
     this.#waitingBytes += bytes;
     if (!this.#isWriting) void this.#writeAll();
@@ -69,7 +73,8 @@ export class Appender {
     while (this.#waiting.length > 0) {
       const group = this.#takeGroup();
       try {
-        for (const [i, outcome] of (await this.#settle(group)).entries())
+        const outcomes = await (group[0].forCaller ?? forNobody)(() => this.#settle(group));
+        for (const [i, outcome] of outcomes.entries())
           if (outcome instanceof S2Error) fail(group[i], outcome);
           else group[i].resolve(outcome);
       } catch (thrown) {
@@ -84,6 +89,7 @@ export class Appender {
     for (const next of this.#waiting) {
       records += next.input.records.length;
       if (bytes + next.bytes > batchLimits.bytesMax || records > groupRecordsMax) break;
+      if (count > 0 && (next.forCaller ?? this.#waiting[0].forCaller) !== null) break;
       bytes += next.bytes;
       count += 1;
     }
@@ -92,6 +98,7 @@ export class Appender {
   }
 
   async #settle(group: readonly Waiting[]): Promise<readonly (AppendAck | S2Error)[]> {
+    this.#dropIfLeft();
     const mayGoOn = group.every(({ from }) => from === "caller");
     const forwarded = mayGoOn ? await forward(this.#parts.broker, this.#stream, group) : null;
     if (forwarded !== null) return forwarded;
@@ -106,6 +113,7 @@ export class Appender {
       if (tries > 1) await sleep(world, Math.min(tries, 20) * world.random());
       const guess = tries === 0 ? this.#log.knownEnd : null;
       const before = guess ?? (await this.#log.end());
+      this.#dropIfLeft();
       const sequenced = sequence(before, group, world.now());
       const end = { topic: this.#log.topic, topicId: this.#stream.topicId, offset: before.seqNum };
       if (sequenced.records.length === 0) {
@@ -113,6 +121,7 @@ export class Appender {
         if (guess === null) return sequenced;
       } else if (await appendIfEndsAt(this.#parts, end, sequenced.records)) {
         this.#log.knownEnd = sequenced.end;
+        releaseCaller();
         await this.#carryOut(sequenced, before);
         return sequenced;
       }
@@ -121,6 +130,10 @@ export class Appender {
       "unavailable",
       `Others kept writing first for ${appendMs} ms; nothing was written`,
     );
+  }
+
+  #dropIfLeft(): void {
+    if (hasCallerLeft(this.#parts.world.monotonic())) throw faultOf(givenUp);
   }
 
   /** Commands that are written. The token is copied first: a trim may take the last record that tells it. */

@@ -11,7 +11,7 @@ import type { Stream } from "./catalog.ts";
 import { S2Error, s2ErrorOf } from "./errors.ts";
 import { appendVerb } from "./verb.ts";
 import { topicOf } from "./names.ts";
-import { commandOf, type AppendAck } from "./records.ts";
+import { hasCommand, type AppendAck } from "./records.ts";
 import type { Append } from "./sequencing.ts";
 
 interface Forwarded {
@@ -39,10 +39,9 @@ export async function forward(
     session: sessions.indexOf(session),
   }));
   const body = [pack({ stream, sessions, appends } satisfies Forwarded)];
-  // A fence or a trim.
-  const mayUndo = group.some(({ input }) => input.records.some((one) => commandOf(one) !== null));
+  const expires = group.some(({ input }) => hasCommand(input));
   try {
-    const answer = await calls.call({ to, verb: appendVerb, head: null, body, timeoutMs, mayUndo });
+    const answer = await calls.call({ to, verb: appendVerb, head: null, body, timeoutMs, expires });
     const told = unpack(answer.body) as readonly Told[];
     return told.map((one) => ("status" in one ? new S2Error(one.status, one.body) : one));
   } catch (thrown) {

@@ -68,6 +68,10 @@ export function meteredBytes({ headers, body }: Content): number {
   return bytes;
 }
 
+/** A fence or a trim: written late, it could undo a later one, or take later records. */
+export const hasCommand = ({ records }: AppendInput): boolean =>
+  records.some((record) => commandOf(record) !== null);
+
 /** A record whose only header has no name is a command; null: it is none. Throws `invalid`. */
 export function commandOf({ headers, body }: Content): Command | null {
   if (headers.every(([name]) => name !== "")) return null;

@@ -5,6 +5,7 @@
 import { Buffer } from "node:buffer";
 import { isDeepStrictEqual } from "node:util";
 import type { LocalBroker } from "../broker/local-broker.ts";
+import { onBehalfOf } from "../leaving.ts";
 import type { CallResult, IncomingCall } from "../transport/calls.ts";
 import type { Timer, World } from "../world.ts";
 import { Basins } from "./basins.ts";
@@ -49,8 +50,10 @@ export class S2 {
 
   /** Appends that another node hands over. */
   answer(call: IncomingCall): Promise<CallResult> {
-    return answerForwarded(call, (stream, append) =>
-      this.streams.open(stream).appender.append(append, "node"),
+    return onBehalfOf({ signal: call.signal, graceEnd: 0 }, () =>
+      answerForwarded(call, (stream, append) =>
+        this.streams.open(stream).appender.append(append, "node"),
+      ),
     );
   }
 

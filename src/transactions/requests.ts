@@ -64,8 +64,8 @@ interface Exchanges {
       /** Adds nothing: transaction_abortable unless all of them belong to the open transaction. */
       readonly verifyOnly: boolean;
     };
-    /** With which partitions take the transaction's first batches. */
-    answer: { readonly serial: number };
+    /** `serial`: with which partitions take the transaction's first batches. `time`: the coordinator's; older nodes tell none. */
+    answer: { readonly serial: number; readonly time?: number };
   };
   /** The outcome is final when it is answered. Refuses as addPartitions does, and invalid_txn_state. */
   end: {

@@ -135,7 +135,7 @@ export function addPartitions(
   const isOngoing = before.status === "Ongoing";
   const topics = united(before.topics, request.topics);
   if (isOngoing && countPartitions(topics) === countPartitions(before.topics))
-    return { answer: { ok: true, serial: before.serial } };
+    return { answer: { ok: true, serial: before.serial, time } };
   if (request.verifyOnly) {
     const detail = `Cannot write in a transaction of ${request.transactionalId}: the partition was not added to one`;
     return { answer: refuse("transaction_abortable", detail) };
@@ -149,7 +149,7 @@ export function addPartitions(
     topics,
     version: request.version,
   } as const;
-  return { state, answer: { ok: true, serial: state.serial } };
+  return { state, answer: { ok: true, serial: state.serial, time } };
 }
 
 type Ending = "prepare" | "done" | "raise" | "fenced" | "invalid";

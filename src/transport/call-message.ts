@@ -20,7 +20,7 @@ export interface CallMessage {
   readonly verb: string;
   /** Bytes of the call's head at the front of the packet's body. */
   readonly headLength: number;
-  /** By the callee's monotonic clock, whole ms (deadlines.ts). Of a question: its deadline; of an answer or fault: now. */
+  /** By the callee's monotonic clock, whole ms (expiring-calls.ts). Of a question: its deadline; of an answer or fault: now. */
   readonly time?: number | undefined;
 }
 

@@ -19,8 +19,8 @@ export interface CallRequest {
   readonly timeoutMs: number;
   /** The time begins anew while a slow line brings its answer. A line that stalls is broken by the transport. */
   readonly isPatient?: boolean;
-  /** Late, it could undo a later change: it expires on its way (deadlines.ts). It may be sent again, so not with `release` or `flow`. */
-  readonly mayUndo?: boolean;
+  /** For a change that, late, could undo a later one (expiring-calls.ts). It may be sent again, so not with `release` or `flow`. */
+  readonly expires?: boolean;
   readonly signal?: AbortSignal;
 }
 
@@ -35,7 +35,7 @@ export interface IncomingCall {
   readonly head: unknown;
   /** Owned by the handler. */
   readonly body: Uint8Array;
-  /** The caller gave up, or its connection ended. */
+  /** The caller gave up or fell silent, or its connection ended. */
   readonly signal: AbortSignal;
 }
 

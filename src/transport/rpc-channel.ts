@@ -32,7 +32,7 @@ import type {
   Calls,
   IncomingCall,
 } from "./calls.ts";
-import { Deadlines } from "./deadlines.ts";
+import { ExpiringCalls } from "./expiring-calls.ts";
 import { unpackFromPeer } from "../bytes/message-pack.ts";
 import type { PeerLog } from "./peer-log.ts";
 import type { InPacket, Lane, OutPacket, Transport, TransportEvents } from "./transport.ts";
@@ -109,7 +109,7 @@ class LaneCalls implements RpcChannel {
   readonly #log: PeerLog | undefined;
   readonly #callsMax: number;
   readonly #bytesMax: number;
-  readonly #deadlines: Deadlines;
+  readonly #expiring: ExpiringCalls;
   readonly #handlers = new Map<string, CallHandler>();
   readonly #outgoing = new Map<number, Outgoing>();
   readonly #incoming = new Map<string, Incoming>();
@@ -135,7 +135,7 @@ class LaneCalls implements RpcChannel {
     this.#log = options.log;
     this.#callsMax = options.callsMax ?? limits.callsUnderWayMax;
     this.#bytesMax = options.bytesMax ?? limits.callBytesMax;
-    this.#deadlines = new Deadlines(options.world);
+    this.#expiring = new ExpiringCalls(options.world);
     this.#nextId = randomStart(options.world);
   }
 
@@ -147,8 +147,8 @@ class LaneCalls implements RpcChannel {
   }
 
   call(request: CallRequest): Promise<CallAnswer> {
-    if (request.mayUndo !== true) return this.#ask(request);
-    return this.#deadlines.call(request, (one, deadline) => this.#ask(one, deadline));
+    if (request.expires !== true) return this.#ask(request);
+    return this.#expiring.call(request, (one, deadline) => this.#ask(one, deadline));
   }
 
   #ask(request: CallRequest, time?: number): Promise<CallAnswer> {
@@ -218,7 +218,7 @@ class LaneCalls implements RpcChannel {
     if (reached) this.#silent.delete(nodeId);
     else {
       this.#silent.add(nodeId);
-      this.#failAll(nodeId, "It has fallen silent");
+      this.#endCalls(nodeId, "It has fallen silent");
     }
   }
 
@@ -340,7 +340,7 @@ class LaneCalls implements RpcChannel {
   #asked({ from }: InPacket, { id, time }: CallMessage): Outgoing | null {
     const call = this.#outgoing.get(id);
     if (call?.to !== from) return null;
-    this.#deadlines.heard(from, time);
+    this.#expiring.heard(from, time);
     return call;
   }
 
@@ -359,7 +359,7 @@ class LaneCalls implements RpcChannel {
 
   #serve(packet: InPacket, { id, verb, headLength, time }: CallMessage): void {
     const { from, body } = packet;
-    const late = this.#deadlines.refusal(time);
+    const late = this.#expiring.refusal(time);
     if (late !== null) return this.#sendFault(from, id, late);
     const handler = this.#handlers.get(verb);
     const taken = this.#incoming.size + (this.#abandoned.get(verb)?.size ?? 0);
@@ -468,12 +468,12 @@ class LaneCalls implements RpcChannel {
   }
 
   #connectionLost(nodeId: number, why: string): void {
-    this.#deadlines.forget(nodeId);
-    this.#failAll(nodeId, why);
-    for (const [key, { from }] of this.#incoming) if (from === nodeId) this.#abandon(key);
+    this.#expiring.forget(nodeId);
+    this.#endCalls(nodeId, why);
   }
 
-  #failAll(nodeId: number, why: string): void {
+  #endCalls(nodeId: number, why: string): void {
+    for (const [key, { from }] of this.#incoming) if (from === nodeId) this.#abandon(key);
     for (const call of this.#outgoing.values()) {
       if (call.to !== nodeId) continue;
       const detail = `Call ${call.verb} of node ${nodeId} failed: ${why.toLowerCase()}`;

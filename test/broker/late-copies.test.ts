@@ -1,41 +1,69 @@
 // A request is held up between two nodes. Its client gives up, repeats it at another node and goes on; then it arrives.
 
 import { expect, spyOn, test } from "bun:test";
+// A first import takes real time.
+import "../../edge/server/compat/s2/api.ts";
 import { anonymous } from "../../src/authorize.ts";
+import {
+  partitionOfKey,
+  shareStateTopic,
+  transactionsTopic,
+} from "../../src/broker/coordinators.ts";
+import { refusalOf } from "../../src/errors.ts";
 import type { GroupRequest } from "../../src/groups/requests.ts";
+import { localPort } from "../../src/journal/worker-port.ts";
 import { forNobody, onBehalfOf } from "../../src/leaving.ts";
+import { FormatVerbs } from "../../src/registry/format-verbs.ts";
+import { S2 } from "../../src/s2/s2.ts";
+import { appendVerb } from "../../src/s2/verb.ts";
 import { addAcls, findAcls, removeAcls, type Acl } from "../../src/security/acls.ts";
 import { alterUser, credentialsOfUser } from "../../src/security/scram-users.ts";
 import { credentialOf } from "../../src/security/scram.ts";
 import { Security } from "../../src/security/security.ts";
 import { clusterStore } from "../../src/security/store.ts";
+import { decodeCallMessage } from "../../src/transport/call-message.ts";
+import type { OutPacket } from "../../src/transport/transport.ts";
 import { createDoor } from "../edge/web-door.ts";
+import { recordOf } from "../registry/client.ts";
+import { loadShares } from "../shares/queue.ts";
 import { commitOf, fetchOffset, topic, Writer } from "../transactions/writer.ts";
-import { BrokerCluster } from "./broker-cluster.ts";
+import { BrokerCluster, BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 
-/** Holds up all that the gateway sends to the leader, from its first change on until the client has hung up. Returns what lets it arrive. */
+const staying = { signal: new AbortController().signal, graceEnd: 0 };
+
+interface Way {
+  readonly gateway: number;
+  readonly leader: number;
+  /** Until the client hangs up. Default: as long as a change lives. */
+  readonly heldMs?: number;
+}
+
+/** Holds up the first change that the gateway sends to the leader. Returns what lets it arrive. */
 async function holdUp(
   cluster: BrokerCluster,
-  { gateway, leader }: { readonly gateway: number; readonly leader: number },
+  { gateway, leader, heldMs = 1_000 }: Way,
   ask: (signal: AbortSignal) => Promise<object>,
 ): Promise<() => Promise<void>> {
-  const connection = new AbortController();
-  const { world, network } = cluster;
-  const { calls } = cluster.node(gateway).broker.internals;
-  const call = calls.call.bind(calls);
-  using _ = spyOn(calls, "call").mockImplementation((request) => {
-    if (request.mayUndo === true) network.clog(gateway, leader);
-    return call(request);
+  const { transport } = cluster.node(gateway);
+  const send = transport.send.bind(transport);
+  const held: OutPacket[] = [];
+  const spy = spyOn(transport, "send").mockImplementation((to, lane, packet) => {
+    if (to !== leader || lane !== "call") return send(to, lane, packet);
+    const { kind, time } = decodeCallMessage(packet.head)!;
+    const isHeld = kind === "question" && time !== undefined && held.length === 0;
+    return isHeld ? held.push(packet) > 0 : send(to, lane, packet);
   });
+  const connection = new AbortController();
   const { signal } = connection;
   void onBehalfOf({ signal, graceEnd: 0 }, () => ask(signal));
-  await world.run(1_000);
-  expect(network.faults(gateway, leader).clogged).toBe(true);
+  await cluster.world.run(heldMs);
+  expect(held).toHaveLength(1);
+  spy.mockRestore();
   connection.abort();
   return async () => {
-    network.unclog(gateway, leader);
-    await world.run(2_000);
+    send(leader, "call", held[0]);
+    await cluster.world.run(2_000);
   };
 }
 
@@ -131,12 +159,12 @@ async function wayToGroup(cluster: BrokerCluster) {
   return await wayTo(nodeId, (gateway) => cluster.until(fetchOffset(cluster.broker(gateway), "g")));
 }
 
-test("a late deletion of all records takes none that were written behind its repeat", async () => {
+test("a late deletion of all records takes none that were written behind its repeat, even within its second", async () => {
   const { cluster, broker, writer } = await withWriter(2);
   const purge = (nodeId: number) => cluster.broker(nodeId).records.deleteRecords(topic, 0, -1);
   must(await writer.send("old"));
   const way = await wayTo(cluster.leaderOf(topic)!.nodeId, (at) => cluster.until(purge(at)));
-  const arrive = await holdUp(cluster, way, () => purge(way.gateway));
+  const arrive = await holdUp(cluster, { ...way, heldMs: 100 }, () => purge(way.gateway));
   must(await cluster.until(purge(way.leader)));
   must(await cluster.until(cluster.append(way.leader, topic, ["new"])));
   await arrive();
@@ -170,13 +198,13 @@ test.each([
 );
 
 test.each([1, 2] as const)(
-  "a late TxnOffsetCommit of version %d does not replace a later one of its transaction",
+  "a late TxnOffsetCommit of version %d does not replace a later one of its transaction, even within its second",
   async (version) => {
     const { cluster, broker, writer, of } = await withWriter(version);
     const way = await wayToGroup(cluster);
     must(await writer.add({ groupId: "g" }));
     const { transactions } = cluster.broker(way.gateway);
-    const arrive = await holdUp(cluster, way, () =>
+    const arrive = await holdUp(cluster, { ...way, heldMs: 100 }, () =>
       transactions.commitOffsets({ ...of, ...writer.producer }, commitOf("g", 1)),
     );
     for (const offset of [1, 2]) must(await writer.commitOffset("g", offset));
@@ -184,6 +212,28 @@ test.each([1, 2] as const)(
     must(await writer.end("commit"));
     await cluster.world.run(1_000);
     expect(await cluster.until(fetchOffset(broker, "g"))).toMatchObject({ offset: 2 });
+  },
+  30_000,
+);
+
+test.each([1, 2] as const)(
+  "TxnOffsetCommit of version %d goes on at a coordinator whose clock is behind the last one's",
+  async (version) => {
+    const { cluster, broker, writer } = await withWriter(version);
+    for (const aheadMs of [3_600_000, 0]) {
+      for (const node of cluster.nodes) node.clockAheadMs = aheadMs;
+      await cluster.world.run(5_000);
+      must(await cluster.until(broker.transactions.describe("k")));
+    }
+    must(await writer.commitOffset("g", 1));
+    must(await writer.end("commit"));
+    const { nodeId } = must(await cluster.until(broker.transactions.coordinatorOf("k")));
+    const { topicId } = broker.topics.named(transactionsTopic)!;
+    for (const replica of Array.from(cluster.node(nodeId).host.led()))
+      if (replica.logId.startsWith(topicId))
+        must(await cluster.until(replica.transferLeadership((nodeId % 3) + 1)));
+    await cluster.world.run(1_000);
+    must(await writer.commitOffset("g", 2));
   },
   30_000,
 );
@@ -221,4 +271,133 @@ test("a late InitProducerId does not fence the producer that has repeated it", a
   must(await writer.init());
   await arrive();
   must(await writer.send("new"));
+}, 30_000);
+
+test("a creation that was answered with region_cut_off is not tried again", async () => {
+  const regions = ["eu", "us", "ap"];
+  const cluster = await BrokerCluster.of(3, { regions, roundTripMs: 20 });
+  const { world, network } = cluster;
+  await world.run(5_000);
+  const leader = cluster.leading("controller")!.nodeId;
+  const gateway = (leader % 3) + 1;
+  const { calls } = cluster.node(gateway).broker.internals;
+  const call = calls.call.bind(calls);
+  using spy = spyOn(calls, "call").mockImplementation((request) => {
+    if (request.expires === true) network.cutOff(regions[gateway - 1]);
+    return call(request);
+  });
+  const creating = onBehalfOf(staying, () =>
+    cluster.broker(gateway).topics.create({ name: topic }),
+  );
+  expect(await cluster.until(creating)).toMatchObject({ code: "region_cut_off" });
+  spy.mockRestore();
+  await world.run(2_000);
+  network.heal();
+  await world.run(15_000);
+  expect(cluster.broker(leader).topics.named(topic)).toBeNull();
+}, 30_000);
+
+test("a leader that is cut off drops a subject's deletion that it has taken", async () => {
+  await import("../../src/broker/registry/registry.ts");
+  BrokerNode.formats = { ...localPort(new FormatVerbs()), terminate: () => undefined };
+  const cluster = await BrokerCluster.of(3);
+  const at = (nodeId: number) => cluster.until(cluster.node(nodeId).broker.schemas());
+  const register = async (nodeId: number, field: string) => {
+    const submission = { subject: "s", schema: recordOf(field), edits: [], normalize: false };
+    await cluster.until((await at(nodeId)).change("register", submission));
+  };
+  const remove = async (nodeId: number) =>
+    await cluster.until(
+      (await at(nodeId)).change("deleteSubject", { subject: "s", permanent: false }),
+    );
+  for (const nodeId of [1, 2, 3]) await register(nodeId, "a");
+  const leader = cluster.leaderOf("_schemas")!.nodeId;
+  const [gateway, third] = [(leader % 3) + 1, ((leader + 1) % 3) + 1];
+  const registry = await at(leader);
+  const answer = registry.answer.bind(registry);
+  spyOn(registry, "answer").mockImplementationOnce((call) => {
+    cluster.network.isolate(leader);
+    return answer(call);
+  });
+  expect(await remove(gateway).catch(refusalOf)).toMatchObject({ sideEffects: "unknown" });
+  await cluster.world.run(1_000);
+  await remove(third);
+  await register(third, "b");
+  cluster.network.heal();
+  await cluster.world.run(15_000);
+  expect((await cluster.until((await at(third)).current())).live("s")).toMatchObject([
+    { version: 2 },
+  ]);
+}, 30_000);
+
+test("a late fence of S2 does not replace the next one", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const { world } = cluster;
+  const doors = cluster.nodes.map(({ broker, slabs }) => {
+    const s2 = new S2(world, broker);
+    broker.internals.calls.serve(appendVerb, (call) => s2.answer(call));
+    return createDoor({ broker, slabs, world, options: { s2: () => Promise.resolve(s2) } });
+  });
+  const post = async (nodeId: number, path: string, body: object, signal?: AbortSignal) => {
+    const headers = { "content-type": "application/json", "s2-basin": "my-basin" };
+    const request = { method: "POST", headers, body: JSON.stringify(body), signal };
+    return await doors[nodeId - 1].fetch(
+      new Request(`http://localhost/compat/s2/v1/${path}`, request),
+    );
+  };
+  const fence = (nodeId: number, body: string, signal?: AbortSignal) =>
+    post(nodeId, "streams/s/records", { records: [{ headers: [["", "fence"]], body }] }, signal);
+  await cluster.until(post(1, "basins", { basin: "my-basin" }));
+  await cluster.until(post(1, "streams", { stream: "s" }));
+  await cluster.until(fence(1, "first"));
+  const leader = cluster.leaderOf("s2.my-basin.s")!.nodeId;
+  const way = await wayTo(leader, (gateway) => cluster.until(fence(gateway, "first")));
+  const arrive = await holdUp(cluster, way, (signal) =>
+    forNobody(() => fence(way.gateway, "old", signal)),
+  );
+  await cluster.until(fence(leader, "new"));
+  await arrive();
+  const append = { records: [{ body: "x" }], fencing_token: "new" };
+  expect((await cluster.until(post(leader, "streams/s/records", append))).status).toBe(200);
+}, 30_000);
+
+test("a share group's deletion whose client has left does not take the offsets of its successor", async () => {
+  await loadShares();
+  const cluster = await BrokerCluster.of(3);
+  const { world, network } = cluster;
+  must(await cluster.until(cluster.broker(1).topics.create({ name: topic })));
+  const lease = async (nodeId: number) => {
+    const shares = await cluster.broker(nodeId).shares();
+    const wanted = { groupId: "q", topics: [topic], maxRecords: 10, maxBytes: 1e6, waitMs: 300 };
+    return must(await cluster.until(shares.lease({ ...wanted, from: "latest" }))).records;
+  };
+  for (const nodeId of [1, 2, 3]) await lease(nodeId);
+  const { nodeId: first } = must(await cluster.until(cluster.broker(1).groups.coordinatorOf("q")));
+  const [keeper, third] = [(first % 3) + 1, ((first + 1) % 3) + 1];
+  const states = cluster.node(1).broker.internals.topics.byName(shareStateTopic)!;
+  const state = states.log(partitionOfKey(states, "q"))!;
+  const leaders = {
+    [state.logId]: keeper,
+    [`${cluster.broker(1).topics.named(topic)!.topicId}/0`]: third,
+    controller: third,
+  };
+  for (const [logId, to] of Object.entries(leaders)) {
+    const at = cluster.leading(logId)!;
+    if (at.nodeId !== to) must(await cluster.until(at.host.replica(logId)!.transferLeadership(to)));
+  }
+  await world.run(1_000);
+  network.cut(first, keeper);
+  await world.run(1_500);
+  const remove = (nodeId: number) =>
+    cluster.broker(nodeId).groups.ask({ kind: "deleteGroup", groupId: "q" }, { where: "anywhere" });
+  const connection = new AbortController();
+  void onBehalfOf({ signal: connection.signal, graceEnd: 0 }, () => remove(first));
+  await world.run(1_500);
+  connection.abort();
+  await cluster.until(remove(third));
+  await lease(third);
+  must(await cluster.until(cluster.append(third, topic, ["job"])));
+  network.heal();
+  await world.run(5_000);
+  expect(await lease(third)).toHaveLength(1);
 }, 30_000);

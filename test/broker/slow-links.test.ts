@@ -1,4 +1,5 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { verbs } from "../../src/broker/partition-verbs.ts";
 import { batchOf } from "./batches.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
@@ -40,7 +41,12 @@ test("a deletion of all records whose answer is lost spares those written after 
   const { cluster, leader, others, logId } = await clusterOf({});
   const [asker] = others;
   must(await cluster.until(cluster.append(asker.nodeId, "t", ["old"])));
-  cluster.network.clog(leader.nodeId, asker.nodeId);
+  const run = verbs.deleteRecords.run.bind(verbs.deleteRecords);
+  using spy = spyOn(verbs.deleteRecords, "run");
+  spy.mockImplementationOnce((...call) => {
+    cluster.network.clog(leader.nodeId, asker.nodeId);
+    return run(...call);
+  });
   const deleting = asker.broker.records.deleteRecords("t", 0, -1);
   const replica = leader.host.replica(logId)!;
   await cluster.eventually("the deletion", () => replica.logStart.offset === 1);

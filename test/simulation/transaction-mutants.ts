@@ -542,4 +542,11 @@ export const transactionMutants: readonly Mutant[] = [
     replace: "open.ok ? open.serial : undefined",
     test: "test/transactions/gateway.test.ts",
   },
+  {
+    id: "a held-up TxnOffsetCommit replaces a later one",
+    file: "src/broker/transaction-service.ts",
+    find: "place, yields: true",
+    replace: "place, yields: false",
+    test: "test/broker/late-copies.test.ts",
+  },
 ];

@@ -11,7 +11,7 @@
 import { parseAnyNames } from "../../bytes/numeric-names.ts";
 import { decodeUtf8, encodeUtf8 } from "../../bytes/unicode.ts";
 import { Fault, granted } from "../../errors.ts";
-import { confirmRight, forNobody, rememberRight } from "../../leaving.ts";
+import { confirmRight, forNobody, onBehalfOf, rememberRight } from "../../leaving.ts";
 import { deleteConfig, deleteMode, setConfig, setMode } from "../../registry/config.ts";
 import type { Version } from "../../registry/content.ts";
 import { deleteContext, deleteSubject, deleteVersion } from "../../registry/delete.ts";
@@ -118,11 +118,12 @@ export class Registry implements SchemaLookup {
   }
 
   /** Another node's change. */
-  async answer({ body }: IncomingCall): Promise<CallResult> {
+  async answer({ body, signal }: IncomingCall): Promise<CallResult> {
     const change = parseAnyNames(decodeUtf8(body) ?? "") as Change;
     if (!Object.hasOwn(changes, change.kind))
       throw new Fault("unsupported_version", `This node does not know the change ${change.kind}`);
-    return { head: {}, body: [encodeUtf8(JSON.stringify(await this.#run(change)))] };
+    const outcome = await onBehalfOf({ signal, graceEnd: 0 }, () => this.#run(change));
+    return { head: {}, body: [encodeUtf8(JSON.stringify(outcome))] };
   }
 
   /** Says who writes to the topic from now on. The other registry must have been stopped. */
@@ -198,7 +199,7 @@ export class Registry implements SchemaLookup {
         head: {},
         body,
         timeoutMs,
-        mayUndo: true,
+        expires: true,
       });
       return parseAnyNames(decodeUtf8(answer.body) ?? "") as Outcome;
     } catch (thrown) {

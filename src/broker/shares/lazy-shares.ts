@@ -2,7 +2,7 @@
 
 import { doubted, refusalOf, type Refusal } from "../../errors.ts";
 import { loadLate } from "../../late-load.ts";
-import { forNobody } from "../../leaving.ts";
+import { renewGrace } from "../../leaving.ts";
 import { groupVerbs, shareStateTopic } from "../coordinators.ts";
 import type { AnswerOf, GroupVerbs, RequestKind, RequestOf } from "../groups.ts";
 import type { BrokerParts } from "../local-broker.ts";
@@ -73,9 +73,11 @@ export class LazyShares {
     if (!isShareGroup && this.#parts.topics.byName(shareStateTopic) === null) return answer;
     const isUnknown = !answer.ok && answer.code === "group_id_not_found";
     if (isShareGroup || isUnknown) {
-      const remove = async () => await (await this.open()).deleteAllOffsets(groupId);
-      const gone = isShareGroup ? doubted(await forNobody(remove)) : await remove();
-      return gone.ok ? answer : gone;
+      const shares = await this.open();
+      if (isShareGroup) renewGrace(this.#parts.world.monotonic());
+      const gone = await shares.deleteAllOffsets(groupId);
+      if (gone.ok) return answer;
+      return isShareGroup ? doubted(gone) : gone;
     }
     if (kind === "alterConfigs" && answer.ok)
       await (await this.open()).forgetEverywhere({ groupId, what: "configs" });

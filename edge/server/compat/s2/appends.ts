@@ -3,11 +3,12 @@
 import { Buffer } from "node:buffer";
 import type { Stream } from "../../../../src/s2/catalog.ts";
 import { s2Error } from "../../../../src/s2/errors.ts";
-import { batchLimits, checked, commandOf } from "../../../../src/s2/records.ts";
+import { batchLimits, checked, commandOf, hasCommand } from "../../../../src/s2/records.ts";
 import type { AppendAck, AppendInput } from "../../../../src/s2/records.ts";
 import type { Append } from "../../../../src/s2/sequencing.ts";
 import { rowOf } from "../../../../src/s2/streams.ts";
 import type { HttpAnswer } from "../../../http/message.ts";
+import { forCaller } from "../../leaving.ts";
 import { objectBytes, objectsIn } from "../../object-turn.ts";
 import { endTurn } from "../../request-context.ts";
 import { respond } from "../../response-headers.ts";
@@ -60,8 +61,8 @@ function submit(
   const { s2, http } = call;
   if (trims(input)) streamFor(call, "delete");
   const { timestamping } = (rowOf(s2.catalog.recent(), stream) ?? stream).config;
-  const appending = s2.streams.open(stream).appender.append({ input, session, timestamping });
-  return appending.then((ack) => {
+  const append = () => s2.streams.open(stream).appender.append({ input, session, timestamping });
+  return (hasCommand(input) ? forCaller(http, append) : append()).then((ack) => {
     http.services.metrics.recordsWritten += input.records.length;
     return ack;
   });

@@ -3,6 +3,7 @@
 import { expect, test } from "bun:test";
 import { joinBytes } from "../../src/bytes/join.ts";
 import type { Fault } from "../../src/errors.ts";
+import { onBehalfOf } from "../../src/leaving.ts";
 import { decodeCallMessage, encodeCallMessage } from "../../src/transport/call-message.ts";
 import { createCalls, type RpcChannel } from "../../src/transport/rpc-channel.ts";
 import type { OutPacket } from "../../src/transport/transport.ts";
@@ -38,7 +39,7 @@ function pair() {
   const ended: { readonly told: string; readonly begun: number }[] = [];
   const ask = (head: string, timeoutMs = 10_000): void =>
     void caller
-      .call({ to: 2, verb: "change", head, timeoutMs, mayUndo: true })
+      .call({ to: 2, verb: "change", head, timeoutMs, expires: true })
       .then(
         () => "done",
         (fault: Fault) => `${fault.code} ${fault.sideEffects}`,
@@ -98,4 +99,15 @@ test("the clock of a former process gives no longer life", async () => {
   ask("late");
   await world.run(60_000);
   expect(begun).toEqual([]);
+});
+
+test("a change is not sent again once its door has stopped waiting for it", async () => {
+  const { world, line, ask, begun, ended } = await acquainted();
+  line.ms = 2_000;
+  await onBehalfOf({ signal: new AbortController().signal, graceEnd: 0 }, () => ask("late"));
+  await world.run(60_000);
+  expect({ begun, ended }).toMatchObject({
+    begun: [],
+    ended: [{ told: "request_timed_out none" }],
+  });
 });

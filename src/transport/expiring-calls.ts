@@ -11,8 +11,9 @@
 // leaves first, it does not begin later than a second after it was sent; on a line that has just been slower, two round trips more.
 // Only monotonic clocks count, and only their rates must agree. Cost: a round trip more where the callee's clock is not known.
 
+import { assert } from "../assert.ts";
 import { Fault } from "../errors.ts";
-import { hasCallerLeft } from "../leaving.ts";
+import { rememberCaller } from "../leaving.ts";
 import { sleep, type World } from "../world.ts";
 import type { CallAnswer, CallRequest } from "./calls.ts";
 
@@ -21,7 +22,7 @@ const lifeMs = 1_000;
 /** Of another node's clock to this one's, at the least: NTP slews each by up to 0.05%. */
 const rateMin = 0.999;
 
-export class Deadlines {
+export class ExpiringCalls {
   readonly #world: World;
   /** By node: what its clock said in its last answer, and this node's when that came. Monotonic ms. */
   readonly #clocks = new Map<number, { readonly theirs: number; readonly ours: number }>();
@@ -53,6 +54,11 @@ export class Deadlines {
   ): Promise<CallAnswer> {
     const world = this.#world;
     const { to, verb } = request;
+    assert(
+      !request.release && !request.flow,
+      "A call that may be sent again has no release and no flow",
+    );
+    const hasLeft = rememberCaller();
     let [sentAt, roundTripMs] = [world.monotonic(), 0];
     const until = sentAt + request.timeoutMs;
     do {
@@ -60,7 +66,8 @@ export class Deadlines {
       try {
         return await send({ ...request, timeoutMs: until - sentAt }, this.#clockOf(to, endsAt));
       } catch (thrown) {
-        const { code, sideEffects, members } = thrown as Fault;
+        if (!(thrown instanceof Fault)) throw thrown;
+        const { code, sideEffects, members } = thrown;
         const leftMs = endsAt - world.monotonic();
         const mayStillBegin = code === "node_unreachable" && sideEffects !== "none" && leftMs > 0;
         if (mayStillBegin) await sleep(world, leftMs);
@@ -68,7 +75,7 @@ export class Deadlines {
       }
       roundTripMs = world.monotonic() - sentAt;
       sentAt += roundTripMs;
-    } while (sentAt < until && !hasCallerLeft(sentAt));
+    } while (sentAt < until && !hasLeft(sentAt));
     throw new Fault("request_timed_out", `Call ${verb} reached node ${to} too late`);
   }
 
