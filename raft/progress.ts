@@ -118,8 +118,8 @@ export class Progress {
     return true;
   }
 
-  /** The follower has lost what it had acknowledged, and refused the append after `rejected`: everything is found out anew.
-   *  The only way in which match falls. */
+  /** The follower has lost what it had acknowledged, and refused the append after `rejected`; or it has committed
+   *  another entry there: everything is found out anew. The only way in which match falls. */
   forget(rejected: number): void {
     this.#reset("probe");
     this.match = 0;

@@ -76,6 +76,12 @@ export function handleAppendResponse<P>(
     handleRejection(core, progress, message);
     return false;
   }
+  if (message.logTerm > 0 && differs(core.log, { index: message.index, term: message.logTerm })) {
+    // It has committed another entry there, and so is no copy of this one. An append behind it shows it that.
+    progress.forget(message.index);
+    sendAppend(core, message.from);
+    return false;
+  }
   // A probed follower that only repeats its match goes back to replicating too: it had been reported unreachable.
   const recovers = progress.state === "probe" && progress.match === message.index;
   if (!progress.maybeUpdate(message.index) && !recovers) return false;
@@ -158,9 +164,9 @@ export function handleAppend<P>(core: Core<P>, message: Message<P>): void {
   if (message.index <= log.committed) checkCommitted(core, message);
   const known = core.hasParted ? 0 : log.committed - message.index;
   if (known > 0 && known >= message.entries.length) {
-    // What is committed matches for certain: say so instead of comparing entries that may be compacted.
-    core.hasClaimedMatch = true;
+    // What is committed should match: say so instead of comparing entries that may be compacted.
     response.index = acknowledge(core, message, log.committed);
+    response.logTerm = claimMatch(core, response.index);
     core.send(response);
     return;
   }
@@ -197,8 +203,16 @@ function acknowledge<P>({ log, term }: Core<P>, message: Message<P>, matched: nu
   return index;
 }
 
+/** Follower: it acknowledges `index` without having compared it. Returns the term by which the leader does that, for one that a
+ *  restored node has elected may have another entry there; 0 for an entry of the leader's own. etcd tells none. */
+export function claimMatch<P>(core: Core<P>, index: number): number {
+  core.hasClaimedMatch = true;
+  const term = core.log.term(index) ?? 0;
+  return term === core.term ? 0 : term;
+}
+
 /** Throws PartedLog where the leader has another entry than the committed one here. Entries that are compacted away
- *  cannot be compared: then the leader finds out, by an acknowledgement that lies beyond its log. If the entry before the append
+ *  cannot be compared: then the leader finds out, by the acknowledgement (claimMatch). If the entry before the append
  *  differs, earlier ones may too, and the host keeps records from the first one on: so that append is only refused. */
 function checkCommitted<P>(core: Core<P>, message: Message<P>): void {
   const { log } = core;

@@ -7,7 +7,7 @@
 import { bug } from "./bug.ts";
 import { restoreConfiguration } from "./confchange.ts";
 import { switchTo, appliedTo } from "./membership.ts";
-import { checkSnapshot } from "./replication.ts";
+import { checkSnapshot, claimMatch } from "./replication.ts";
 import { emptyConfiguration } from "./tracker.ts";
 import type { Core } from "./core.ts";
 import type { ConfState, Message, Snapshot } from "./types.ts";
@@ -16,9 +16,9 @@ export function handleSnapshot<P>(core: Core<P>, message: Message<P>): void {
   const { snapshot } = message;
   if (snapshot !== null) checkSnapshot(core, message, snapshot);
   const restored = snapshot !== null && restore(core, snapshot);
-  core.hasClaimedMatch ||= !restored;
   const response = core.draft("MsgAppResp", message.from);
   response.index = restored ? core.log.lastIndex() : core.log.committed;
+  if (!restored) response.logTerm = claimMatch(core, response.index);
   core.send(response);
 }
 

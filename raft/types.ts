@@ -82,7 +82,8 @@ export interface Snapshot {
  *      MsgHup                              local, term 0
  *      MsgProp                             entries (index and term not yet given)
  *      MsgApp                              index, logTerm: the entry before `entries`; commit
- *      MsgAppResp                          index: last matching; or reject with index, rejectHint, logTerm (of the hint)
+ *      MsgAppResp                          index: last matching, logTerm: its term, where the leader must compare it;
+ *                                          or reject with index, rejectHint, logTerm (of the hint)
  *      MsgVote, MsgPreVote                 index, logTerm: the candidate's last entry; priority; context 1: a transfer;
  *                                          known, knownTerm
  *      MsgVoteResp, MsgPreVoteResp         reject; then known, knownTerm. A granted pre-vote has them too, and

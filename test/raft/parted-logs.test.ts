@@ -80,15 +80,43 @@ test("a snapshot of another entry than the committed one parts the logs", () => 
   expect(() => node().step(from(2, "MsgSnap", { term: 3, snapshot }))).toThrow(PartedLog);
 });
 
+/** Its disk answers. Returns what it sends to others. */
+function settle(raw: RawNode<string>): Message<string>[] {
+  const sent: Message<string>[] = [];
+  while (raw.hasReady())
+    for (const message of raw.ready().messages.flatMap((one) => [one, ...one.responses]))
+      if (message.to === raw.core.id) raw.step(message);
+      else sent.push(message);
+  return sent;
+}
+
+const uncompared: readonly [string, MessageType, Partial<Message<string>>][] = [
+  ["an empty append", "MsgApp", { index: 4, logTerm: 1 }],
+  ["an append that cannot be compared", "MsgApp", { index: 0, entries: [entry(1, 1)] }],
+  ["an earlier snapshot", "MsgSnap", { snapshot: snapshotOf(3, 1) }],
+];
+for (const [which, type, fields] of uncompared)
+  test(`a commit index that answers ${which} is no copy of the leader's other entry there`, () => {
+    const storage = new MemoryStorage<string>(snapshotOf(4, 1));
+    storage.hardState = { term: 1, vote: 0, commit: 4 };
+    const leader = new RawNode<string>({ id: 2, seed: 7, applied: 4, preVote: false }, storage);
+    leader.campaign();
+    settle(leader);
+    leader.step({ ...from(3, "MsgVoteResp", { term: 2 }), to: 2 });
+    storage.append([entry(5, 2)]);
+    settle(leader);
+    const holder = node();
+    holder.step(from(2, type, { term: 2, ...fields }));
+    leader.step(settle(holder).find((one) => one.type === "MsgAppResp")!);
+    expect([leader.core.log.lastIndex(), leader.core.log.committed]).toEqual([5, 4]);
+    const probe = settle(leader).find(({ to }) => to === 1)!;
+    expect(() => holder.step(probe)).toThrow(PartedLog);
+  });
+
 test("an acknowledgement beyond the leader's log counts for nothing", () => {
   const leader = node();
   leader.campaign();
-  const settle = (): void => {
-    while (leader.hasReady())
-      for (const { responses } of leader.ready().messages)
-        for (const response of responses) if (response.to === 1) leader.step(response);
-  };
-  settle();
+  settle(leader);
   leader.step(from(2, "MsgVoteResp", { term: 2 }));
   expect(leader.core.log.lastIndex()).toBe(7);
   leader.step(from(2, "MsgAppResp", { term: 2, index: 9 }));

@@ -117,4 +117,11 @@ export const restoreMutants: readonly Mutant[] = [
     replace: "",
     test: "test/simulation/controller.test.ts",
   },
+  {
+    id: "another committed entry counts as a copy of the leader's",
+    file: "raft/replication.ts",
+    find: "  return term === core.term ? 0 : term;",
+    replace: "  return 0;",
+    test: "test/raft/parted-logs.test.ts",
+  },
 ];
