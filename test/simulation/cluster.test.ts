@@ -108,6 +108,15 @@ describe("a simulated cluster", () => {
   );
 
   test(
+    "loses no further node while one that holds what the others have lost is yet to be replaced",
+    () => {
+      const life = { seed: 74000148, copiesTails: true };
+      expect(simulateCluster(life).acknowledged).toBeGreaterThan(0);
+    },
+    patienceMs,
+  );
+
+  test(
     "keeps it beside damage that nobody mends, and with states of megabytes",
     () => {
       const faults = ["lasting-damage", "large-states", "purge", "stop"] as const;

@@ -87,13 +87,13 @@ export class CommittedLog {
   }
 
   /** Of what the group has lost since: who still holds it must step aside. */
-  #isVoid(index: number, term: number): boolean {
+  isVoid(index: number, term: number): boolean {
     return this.#lost !== null && index >= this.#lost.index && term < this.#lost.term;
   }
 
   /** A participant believes the entry of this term to be committed. */
   committed(who: string, index: number, term: number): void {
-    if (this.#isVoid(index, term)) return;
+    if (this.isVoid(index, term)) return;
     const known = this.#terms[index];
     if (known === undefined) {
       this.#terms[index] = term;
@@ -109,7 +109,7 @@ export class CommittedLog {
   /** A state machine applies the entry. */
   apply(who: string, entry: LogEntry): void {
     const { index, term } = entry;
-    if (this.#isVoid(index, term)) return;
+    if (this.isVoid(index, term)) return;
     const place = `${index} of ${this.logId}`;
     this.committed(who, index, term);
     const hash = hashOf(entry);

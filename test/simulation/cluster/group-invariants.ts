@@ -69,6 +69,13 @@ export class GroupInvariants {
     return known;
   }
 
+  /** The replica's log ends in what the group has lost: it may have to step aside, and perhaps does not know yet. */
+  holdsLost(raftId: number): boolean {
+    const disk = this.#disks.get(raftId);
+    const term = disk?.termAt(disk.lastIndex);
+    return term !== undefined && this.log.isVoid(disk!.lastIndex, term);
+  }
+
   became(raw: Core, before: Observed | null, now: Observed): void {
     if (now.role === "leader" && before?.role !== "leader") this.#elected(raw, now);
     const from = before?.committed ?? now.committed;

@@ -28,14 +28,16 @@ export class Losses {
     this.#logs = of.logs;
   }
 
-  /** A member of the group on a node other than `besides` has lost entries, and perhaps nobody knows yet. */
+  /** A member of the group on a node other than `besides` has lost entries, or holds some that the others have lost; and
+   *  perhaps nobody knows yet. */
   harmed(logId: string, besides: SimulatedNode | null = null): boolean {
-    const { placement } = this.#logs.get(logId)!;
+    const { placement, invariants } = this.#logs.get(logId)!;
     return placement.target.voters.some(({ nodeId }) => {
       // One that is to be replaced is a member until its successor is.
       const incarnation = placement.incarnationOn(nodeId);
       if (nodeId === besides?.id || incarnation === undefined) return false;
-      return this.#isHarmed(logId, { nodeId, incarnation });
+      const identity = { nodeId, incarnation };
+      return this.#isHarmed(logId, identity) || invariants.holdsLost(raftIdOf(identity));
     });
   }
 
