@@ -36,6 +36,10 @@ test("nodes get on after their disks have failed to read", () => {
   expect(() => simulateController({ seed: 23, episodes: ["failReads"] })).not.toThrow();
 }, 120_000);
 
+test("the only member that can warn a restored node is left the time for it (seed 6400263)", () => {
+  expect(() => simulateController({ seed: 6400263 })).not.toThrow();
+}, 120_000);
+
 test.each([
   "pipeline",
   "ensure",

@@ -40,6 +40,7 @@ export class Machine {
   /** Its first address, and its name in traces. */
   readonly port: number;
   readonly region: string | null;
+  readonly addedAt: number;
   /** From its next start on. */
   address: number;
   /** --replace */
@@ -77,6 +78,7 @@ export class Machine {
   constructor(site: Site, port: number) {
     this.port = port;
     this.region = site.hasRegions ? regionOfNode(port) : null;
+    this.addedAt = site.time.now;
     this.address = port;
     this.#site = site;
     this.#dir = join(site.dir, String(port));

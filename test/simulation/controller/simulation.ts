@@ -251,7 +251,12 @@ function restore(scene: Scene, random: Stream): void {
     victim.start();
   }
   site.run(1_000 + someMs(random));
-  if (random.chance(0.3)) kill(scene, random);
+  if (!random.chance(0.3)) return;
+  // Members that joined after the copy warn late where no other one tells who they are, and must run until then (docs/cluster.md).
+  const running = site.machines.filter((one) => one !== victim && one.isOn);
+  if (running.length > 0 && running.every(({ addedAt }) => addedAt >= copy.madeAt))
+    site.waitFor(() => victim.broker?.controller.isBeingReplaced === true, 10_000);
+  kill(scene, random);
 }
 
 /** The machine is started by its usual command, which for the first one has no --join. */
