@@ -46,7 +46,7 @@ export function serveCopies(
     const isHere = host.incarnationOf(state.logId) === state.incarnation;
     const remembers = isHere && isTrusted && !hasLostVote(state);
     const reach = reachOf(state, replica);
-    const copy = copyOf(state, nodeId);
+    const copy = toldCopy(copyOf(state, nodeId), isHere ? replica : null);
     const changes = isHere ? copy.configuration.changes : [];
     const removals = (
       await Promise.all(changes.map((at) => removalsAt(journal, state, at)))
@@ -60,6 +60,13 @@ export function serveCopies(
     );
     return { head: await Promise.all(stored.map(describe)) };
   });
+}
+
+/** A new learner may know the members in memory alone. */
+function toldCopy(stored: LogCopy, open: Replica | null): LogCopy {
+  if (open === null || stored.configuration.state.voters.length > 0) return stored;
+  const { state, index } = open.configuration;
+  return { ...stored, configuration: { state, index, changes: [] } };
 }
 
 /** None if the change at that index is of another kind. */

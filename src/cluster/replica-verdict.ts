@@ -63,7 +63,12 @@ export function verdictOn(
   hasThird: boolean,
 ): Verdict | null {
   const ahead = others.filter((other) => compareEnds(other, own) > 0 || knowsLater(other, own));
-  if (ahead.length === 0) return { kind: "admit" };
+  const misled = others.filter((other) => !ahead.includes(other) && isMisled(other, own));
+  const without = (learners: readonly LogCopy[]): Verdict => ({
+    kind: "admit",
+    ahead: [...learners, ...misled].map(({ raftId }) => raftId),
+  });
+  if (ahead.length === 0) return without([]);
   const configuration = newestConfiguration([own, ...ahead]);
   const voters = votersOf(configuration.state);
   if (voters.length === 1 && voters[0] === own.raftId) {
@@ -72,7 +77,7 @@ export function verdictOn(
       !configuration.state.learners.includes(one.raftId) ||
       endsBehindChange(one, configuration.index);
     if (hasFormerVoters || ahead.some(mayHaveVoted)) return null;
-    return { kind: "admit", ahead: ahead.map(({ raftId }) => raftId) };
+    return without(ahead);
   }
   // Whatever the newest configuration says: a third may have missed its removal, or have been promoted since.
   if (hasThird || voters.length > 2) return null;
@@ -85,10 +90,18 @@ export function verdictOn(
 /** A new learner is told the voters before it has the entries. But a recovery leaves a sole voter, and copies that know no voters,
  *  at indexes that say nothing of which came later. */
 function knowsLater(other: LogCopy, own: LogCopy): boolean {
-  const isAlone = votersOf(own.configuration.state).length === 1 && isVoter(own);
-  if (isAlone || votersOf(other.configuration.state).length === 0) return false;
+  return !isAlone(own) && wasToldBeyond(other, own);
+}
+
+/** A learner was told the members at an index that its sole voter has lost. It would pass over each change up to there, its own
+ *  promotion too: it would acknowledge records as a voter, and still look like a learner that nobody has counted on. */
+function isMisled(other: LogCopy, own: LogCopy): boolean {
+  return isAlone(own) && !isVoter(other) && wasToldBeyond(other, own);
+}
+
+function wasToldBeyond({ configuration }: LogCopy, own: LogCopy): boolean {
   const known = Math.max(own.lastIndex, own.configuration.index);
-  return other.configuration.index > known;
+  return votersOf(configuration.state).length > 0 && configuration.index > known;
 }
 
 /** Of a replica that the mark of a lost vote keeps from taking part, in a log without a leader; `others` are all that there are.
@@ -148,6 +161,9 @@ const endsBehindChange = ({ configuration, lastIndex }: LogCopy, index: number):
 
 const isVoter = ({ raftId, configuration }: LogCopy): boolean =>
   votersOf(configuration.state).includes(raftId);
+
+const isAlone = (copy: LogCopy): boolean =>
+  votersOf(copy.configuration.state).length === 1 && isVoter(copy);
 
 export function newestConfiguration(copies: readonly LogCopy[]): KnownConfiguration {
   return copies

@@ -19,7 +19,7 @@ import { logIndex } from "../quantities.ts";
 import type { LocalReplicaId, LogIndex, Offset, Term } from "../quantities.ts";
 import { heartbeatOf, needsTicks, onlyProbes, tickCore } from "./liveness/quiescence.ts";
 import { ElectionTrigger, takeOver } from "./election-trigger.ts";
-import { initialConfiguration, soleVoter } from "./configuration.ts";
+import { initialConfiguration, soleVoter, type KnownConfiguration } from "./configuration.ts";
 import { RaftDriver } from "./raft-driver.ts";
 import { asksForVote } from "./pending-vote-requests.ts";
 import { DurableLog } from "./durable-log.ts";
@@ -112,6 +112,10 @@ export class HostedReplica implements Replica, LivenessListener {
 
   get role(): Role {
     return this.#roles.role;
+  }
+
+  get configuration(): KnownConfiguration {
+    return this.#log.configurations;
   }
 
   get members(): Members {

@@ -169,6 +169,8 @@ export interface Replica {
   readonly logId: string;
   readonly identity: ReplicaIdentity;
   readonly members: Members;
+  /** Its disk may not have this yet: what a leader has told a new replica is stored with the next write. */
+  readonly configuration: KnownConfiguration;
   /** What this replica once acknowledged is not whole, and others have it: it never leads, votes only where its vote is
    *  known, and should be replaced by a fresh incarnation. */
   readonly damaged: boolean;

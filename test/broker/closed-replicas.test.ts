@@ -237,3 +237,31 @@ test("and beside a survivor whose log is longer, but of an earlier term", async 
   must(await cluster.until(cluster.append(4, "t", ["c"], { timeoutMs: 20_000 })));
   expect(await cluster.until(cluster.read(4, "t"))).toEqual(["a", "b", "c"]);
 });
+
+test.each(["on its disk", "in memory alone"])(
+  "a restored sole voter replaces a learner that has members of the lost time %s",
+  async (where) => {
+    const { cluster, logId, write, start } = await written([5]);
+    const [{ broker }, , , learner, loser] = cluster.nodes;
+    const restore = backUp(loser);
+    for (const value of "lost") await write(value);
+    using paged = sendUpTo(logId, 1, 4);
+    if (where === "in memory alone") {
+      const receive = paged.getMockImplementation()!;
+      paged.mockImplementation(function (this: HostedReplica, message) {
+        const isTold = this === learner.host.replica(logId) && this.members.voters.length > 0;
+        if (!isTold) receive.call(this, message);
+      });
+    }
+    await move(cluster, 1, [4]);
+    await cluster.world.run(1_000);
+    expect(learner.host.replica(logId)!.members.voters).toHaveLength(1);
+    restore();
+    await cluster.world.run(100);
+    paged.mockRestore();
+    await start(loser);
+    await cluster.eventually("the move", () => broker.controller.state.unsettled === 0);
+    await write("b");
+    expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a", "b"]);
+  },
+);

@@ -1,6 +1,7 @@
 // A replica host in a few lines: one voter, entries commit in a microtask unless a test holds them. For the edges that
 // the real host reaches only by chance; everything else is tested over the real one.
 
+import { soleVoter } from "../../src/consensus/configuration.ts";
 import type {
   EntryDraft,
   Proposed,
@@ -18,6 +19,7 @@ class ScriptedReplica implements Replica {
   readonly number = localReplicaId(0);
   readonly identity = { nodeId: 1, incarnation: 1 };
   readonly members = { voters: [this.identity], learners: [], joint: false };
+  readonly configuration = { state: soleVoter(1), index: 0, changes: [] };
   readonly damaged = false;
   readonly isHalted = false;
   readonly hasFailedRead = false;

@@ -8,8 +8,8 @@ export const lostWriteMutants: readonly Mutant[] = [
   {
     id: "a recovered copy heeds the voters of those that were given up",
     file: "src/cluster/replica-verdict.ts",
-    find: "isAlone || votersOf(other",
-    replace: "votersOf(other",
+    find: "return !isAlone(own) && ",
+    replace: "return ",
     test: "test/broker/closed-replicas.test.ts",
   },
   {
@@ -29,8 +29,8 @@ export const lostWriteMutants: readonly Mutant[] = [
   {
     id: "a restored voter passes over the voters that a learner was told",
     file: "src/cluster/replica-verdict.ts",
-    find: "other.configuration.index > known",
-    replace: "known < 0",
+    find: "!isAlone(own) && wasToldBeyond(other, own)",
+    replace: "false",
     test: "test/broker/closed-replicas.test.ts",
   },
   {
