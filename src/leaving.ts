@@ -89,7 +89,7 @@ export function confirmRight(cluster: {
   return lapsed && cluster.catchUp().then((caughtUp) => (caughtUp.ok ? lapsed() : caughtUp));
 }
 
-/** The deciding step is made, but the next one could undo later work too: it gets a grace of its own. */
+/** For a further step that could undo later work too: it gets a grace of its own. */
 export function renewGrace(now: number): void {
   const caller = callers.getStore();
   if (caller !== undefined) caller.graceEnd = now + graceMs;

@@ -174,8 +174,9 @@ export class GroupMember {
   /** Nothing is in hand: commits what is done, and takes over what the group gives. */
   async speak(): Promise<Refusal | null> {
     const done = this.#held.filter(isUncommitted);
-    // Behind its repeat it would release what that one has handed out.
-    const answer = await forCaller(this.#call, () => this.#ask({ done, owned: [] }));
+    const ask = () => this.#ask({ done, owned: [] });
+    // Behind its repeat it would release what that one has handed out. A join must hear its answer, to leave again if nobody is told.
+    const answer = await (this.#epoch === 0 ? ask() : forCaller(this.#call, ask));
     if (!answer.ok) return await this.#fenced(answer, done);
     const had = new Map(this.#held.map((one) => [keyOf(one), one]));
     // Others may have read on in what it lost and got again, when an answer did not come: there the group knows better.

@@ -14,6 +14,7 @@
 // others: carrying the question (the transport's peer port), moving what there is (planner.ts, reconciler.ts).
 
 import { refuse, type Refusal } from "../errors.ts";
+import { releaseCaller } from "../leaving.ts";
 import { portions } from "../portions.ts";
 import type { Peer } from "../transport/transport.ts";
 import type { World } from "../world.ts";
@@ -173,6 +174,7 @@ export class MemberService {
     }
     const drained = await controller.submit({ kind: "drainNode", nodeId });
     if (!drained.ok) return drained;
+    releaseCaller();
     if (options.force) return await this.#removeNow(nodeId);
     const removed = await this.#soon(({ removedNodes }) => removedNodes.has(nodeId));
     return { ok: true, state: removed ? "removed" : "draining" };

@@ -404,8 +404,12 @@ async function openCore(parts: Parts, network: PeerNetwork | null, begun: Begun)
   if (peers !== null) refuseEmpty(journal, identity);
   if (peers !== null) await resumeJoin(journal, membership);
   const ways = peers === null ? {} : peers.forHost;
-  const expiry = { world: { now: (): number => host.clock.passed() }, log };
-  const unconfirmed = opened.dir === null ? undefined : new UnconfirmedRecords(opened.dir, expiry);
+  const clock = {
+    wall: (): number => host.clock.wall(),
+    passed: (): number => host.clock.passed(),
+  };
+  const unconfirmed =
+    opened.dir === null ? undefined : new UnconfirmedRecords(opened.dir, { clock, log });
   const host = createReplicaHost({
     world,
     journal,

@@ -9,7 +9,6 @@ import { basename, dirname, join } from "node:path";
 import type { UnconfirmedOutlet } from "../consensus/unconfirmed-tails.ts";
 import { isThere } from "../file-presence.ts";
 import { syncFolder, syncOffThread } from "../journal/file-sync.ts";
-import type { World } from "../world.ts";
 import type { Log } from "./logs.ts";
 import { checkRoom, spareBytes } from "./set-aside.ts";
 
@@ -20,8 +19,8 @@ const fileBytesMin = 16 * 1024;
 const listingPauseMs = 10_000;
 
 interface UnconfirmedParts {
-  /** The time by which records expire: the machine's may be a month ahead. */
-  readonly world: Pick<World, "now">;
+  /** The machine's time names a copy. It ages as records do, by the time that has surely passed. */
+  readonly clock: { wall(): number; passed(): number };
   readonly log: Pick<Log, "write">;
   readonly bounds?: typeof defaultBounds;
 }
@@ -68,7 +67,7 @@ export class UnconfirmedRecords implements UnconfirmedOutlet {
 
   /** Two terms may have had other records at one offset: the second copy takes the next free millisecond. */
   #freeName(ending: string): string {
-    for (let ms = Math.floor(this.#parts.world.now()); ; ms += 1) {
+    for (let ms = Math.floor(this.#parts.clock.wall()); ; ms += 1) {
       const file = join(this.#folder, `${ms}_${ending}`);
       if (!isThere(file) && !isThere(`${file}.tmp`)) return basename(file);
     }
@@ -76,12 +75,12 @@ export class UnconfirmedRecords implements UnconfirmedOutlet {
 
   /** Call it at a start. Never throws. `newest` stays, also if the clock was set back. */
   prune(newest?: string): void {
-    const { world, log, bounds = defaultBounds } = this.#parts;
+    const { clock, log, bounds = defaultBounds } = this.#parts;
     try {
-      if (Math.abs(world.now() - this.#listedAt) >= listingPauseMs) this.#measure();
+      if (Math.abs(clock.wall() - this.#listedAt) >= listingPauseMs) this.#measure();
       let total = [...this.#sizes.values()].reduce((sum, bytes) => sum + bytes, 0);
       for (const [name, bytes] of this.#sizes) {
-        const ageMs = world.now() - Number.parseInt(name, 10);
+        const ageMs = clock.passed() - Number.parseInt(name, 10);
         if (total <= bounds.bytesMax && ageMs <= bounds.ageMsMax) break;
         if (name === newest) continue;
         const file = join(this.#folder, name);
@@ -102,6 +101,6 @@ export class UnconfirmedRecords implements UnconfirmedOutlet {
     const sizeOf = (name: string): number =>
       this.#sizes.get(name) ?? Math.max(statSync(join(this.#folder, name)).size, fileBytesMin);
     this.#sizes = new Map(own.sort().map((name) => [name, sizeOf(name)]));
-    this.#listedAt = this.#parts.world.now();
+    this.#listedAt = this.#parts.clock.wall();
   }
 }

@@ -28,7 +28,7 @@ export interface AppenderParts {
 interface Waiting extends Append, PromiseWithResolvers<AppendAck> {
   readonly bytes: number;
   readonly from: "caller" | "node";
-  /** Of one with a command. It is written alone, and only while its caller stays. */
+  /** Of one with a command. It is written only while its caller stays, so with none of another session. */
   readonly forCaller: typeof forNobody | null;
 }
 
@@ -73,7 +73,8 @@ export class Appender {
     while (this.#waiting.length > 0) {
       const group = this.#takeGroup();
       try {
-        const outcomes = await (group[0].forCaller ?? forNobody)(() => this.#settle(group));
+        const forCaller = group.findLast((one) => one.forCaller !== null)?.forCaller ?? forNobody;
+        const outcomes = await forCaller(() => this.#settle(group));
         for (const [i, outcome] of outcomes.entries())
           if (outcome instanceof S2Error) fail(group[i], outcome);
           else group[i].resolve(outcome);
@@ -86,10 +87,13 @@ export class Appender {
 
   #takeGroup(): Waiting[] {
     let [count, bytes, records] = [0, 0, 0];
+    let [isMixed, hasCommands] = [false, false];
     for (const next of this.#waiting) {
       records += next.input.records.length;
       if (bytes + next.bytes > batchLimits.bytesMax || records > groupRecordsMax) break;
-      if (count > 0 && (next.forCaller ?? this.#waiting[0].forCaller) !== null) break;
+      isMixed ||= next.session !== this.#waiting[0].session;
+      hasCommands ||= next.forCaller !== null;
+      if (isMixed && hasCommands) break;
       bytes += next.bytes;
       count += 1;
     }

@@ -1,71 +1,32 @@
 // A request is held up between two nodes. Its client gives up, repeats it at another node and goes on; then it arrives.
 
 import { expect, spyOn, test } from "bun:test";
-// A first import takes real time.
-import "../../edge/server/compat/s2/api.ts";
 import { anonymous } from "../../src/authorize.ts";
 import {
   partitionOfKey,
   shareStateTopic,
   transactionsTopic,
 } from "../../src/broker/coordinators.ts";
+import { verbs } from "../../src/broker/partition-verbs.ts";
 import { refusalOf } from "../../src/errors.ts";
 import type { GroupRequest } from "../../src/groups/requests.ts";
 import { localPort } from "../../src/journal/worker-port.ts";
 import { forNobody, onBehalfOf } from "../../src/leaving.ts";
 import { FormatVerbs } from "../../src/registry/format-verbs.ts";
-import { S2 } from "../../src/s2/s2.ts";
-import { appendVerb } from "../../src/s2/verb.ts";
 import { addAcls, findAcls, removeAcls, type Acl } from "../../src/security/acls.ts";
 import { alterUser, credentialsOfUser } from "../../src/security/scram-users.ts";
 import { credentialOf } from "../../src/security/scram.ts";
 import { Security } from "../../src/security/security.ts";
 import { clusterStore } from "../../src/security/store.ts";
-import { decodeCallMessage } from "../../src/transport/call-message.ts";
-import type { OutPacket } from "../../src/transport/transport.ts";
 import { createDoor } from "../edge/web-door.ts";
 import { recordOf } from "../registry/client.ts";
 import { loadShares } from "../shares/queue.ts";
 import { commitOf, fetchOffset, topic, Writer } from "../transactions/writer.ts";
 import { BrokerCluster, BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
+import { holdUp, wayTo } from "./hold-up.ts";
 
 const staying = { signal: new AbortController().signal, graceEnd: 0 };
-
-interface Way {
-  readonly gateway: number;
-  readonly leader: number;
-  /** Until the client hangs up. Default: as long as a change lives. */
-  readonly heldMs?: number;
-}
-
-/** Holds up the first change that the gateway sends to the leader. Returns what lets it arrive. */
-async function holdUp(
-  cluster: BrokerCluster,
-  { gateway, leader, heldMs = 1_000 }: Way,
-  ask: (signal: AbortSignal) => Promise<object>,
-): Promise<() => Promise<void>> {
-  const { transport } = cluster.node(gateway);
-  const send = transport.send.bind(transport);
-  const held: OutPacket[] = [];
-  const spy = spyOn(transport, "send").mockImplementation((to, lane, packet) => {
-    if (to !== leader || lane !== "call") return send(to, lane, packet);
-    const { kind, time } = decodeCallMessage(packet.head)!;
-    const isHeld = kind === "question" && time !== undefined && held.length === 0;
-    return isHeld ? held.push(packet) > 0 : send(to, lane, packet);
-  });
-  const connection = new AbortController();
-  const { signal } = connection;
-  void onBehalfOf({ signal, graceEnd: 0 }, () => ask(signal));
-  await cluster.world.run(heldMs);
-  expect(held).toHaveLength(1);
-  spy.mockRestore();
-  connection.abort();
-  return async () => {
-    send(leader, "call", held[0]);
-    await cluster.world.run(2_000);
-  };
-}
 
 async function aroundController() {
   const cluster = await BrokerCluster.of(3);
@@ -145,13 +106,6 @@ async function withWriter(version: 1 | 2) {
   const writer = new Writer((ask) => cluster.until(ask(cluster.broker(nodeId))), of);
   must(await writer.init());
   return { cluster, broker, writer, of };
-}
-
-/** To `leader` from another node that has just had an answer from there. */
-async function wayTo(leader: number, ask: (gateway: number) => Promise<unknown>) {
-  const gateway = (leader % 3) + 1;
-  await ask(gateway);
-  return { gateway, leader };
 }
 
 async function wayToGroup(cluster: BrokerCluster) {
@@ -238,17 +192,43 @@ test.each([1, 2] as const)(
   30_000,
 );
 
+function groupDoors({ nodes, world }: BrokerCluster) {
+  const doors = nodes.map(({ broker, slabs }) => createDoor({ broker, slabs, world }));
+  return async (nodeId: number, verb: string, body: object, signal?: AbortSignal) => {
+    const headers = { "content-type": "application/json" };
+    const request = { method: "POST", headers, body: JSON.stringify(body), signal };
+    const answer = await doors[nodeId - 1].fetch(
+      new Request(`http://localhost/v1/groups/g/${verb}`, request),
+    );
+    return (await answer.json()) as { token: string };
+  };
+}
+
+test("a join whose answer is lost between nodes leaves no member when its client has hung up", async () => {
+  const { cluster, broker } = await withWriter(2);
+  const { gateway, leader } = await wayToGroup(cluster);
+  const run = verbs.coordinate.run.bind(verbs.coordinate);
+  using spy = spyOn(verbs.coordinate, "run");
+  spy.mockImplementationOnce((...call) => {
+    cluster.network.reset(leader, gateway);
+    return run(...call);
+  });
+  const connection = new AbortController();
+  void groupDoors(cluster)(gateway, "poll", { topics: [topic], waitMs: 5_000 }, connection.signal);
+  await cluster.world.run(800);
+  connection.abort();
+  await cluster.world.run(3_000);
+  const describing = broker.groups.ask(
+    { kind: "describeGroup", groupId: "g" },
+    { where: "anywhere" },
+  );
+  expect(await cluster.until(describing)).toMatchObject({ members: [] });
+}, 30_000);
+
 test("a late poll does not release a partition that its repeat has handed out", async () => {
   const { cluster } = await withWriter(2);
   const way = await wayToGroup(cluster);
-  const ask = async (nodeId: number, verb: string, body: object, signal?: AbortSignal) => {
-    const { broker, slabs } = cluster.node(nodeId);
-    const headers = { "content-type": "application/json" };
-    const request = { method: "POST", headers, body: JSON.stringify(body), signal };
-    const door = createDoor({ broker, slabs, world: cluster.world });
-    const answer = await door.fetch(new Request(`http://localhost/v1/groups/g/${verb}`, request));
-    return (await answer.json()) as { token: string; records: unknown[] };
-  };
+  const ask = groupDoors(cluster);
   const here = (verb: string, body: object) => cluster.until(ask(way.leader, verb, body));
   must(await cluster.until(cluster.broker(1).topics.create({ name: "u", partitions: 2 })));
   const { token } = await here("poll", { topics: ["u"] });
@@ -328,37 +308,6 @@ test("a leader that is cut off drops a subject's deletion that it has taken", as
   expect((await cluster.until((await at(third)).current())).live("s")).toMatchObject([
     { version: 2 },
   ]);
-}, 30_000);
-
-test("a late fence of S2 does not replace the next one", async () => {
-  const cluster = await BrokerCluster.of(3);
-  const { world } = cluster;
-  const doors = cluster.nodes.map(({ broker, slabs }) => {
-    const s2 = new S2(world, broker);
-    broker.internals.calls.serve(appendVerb, (call) => s2.answer(call));
-    return createDoor({ broker, slabs, world, options: { s2: () => Promise.resolve(s2) } });
-  });
-  const post = async (nodeId: number, path: string, body: object, signal?: AbortSignal) => {
-    const headers = { "content-type": "application/json", "s2-basin": "my-basin" };
-    const request = { method: "POST", headers, body: JSON.stringify(body), signal };
-    return await doors[nodeId - 1].fetch(
-      new Request(`http://localhost/compat/s2/v1/${path}`, request),
-    );
-  };
-  const fence = (nodeId: number, body: string, signal?: AbortSignal) =>
-    post(nodeId, "streams/s/records", { records: [{ headers: [["", "fence"]], body }] }, signal);
-  await cluster.until(post(1, "basins", { basin: "my-basin" }));
-  await cluster.until(post(1, "streams", { stream: "s" }));
-  await cluster.until(fence(1, "first"));
-  const leader = cluster.leaderOf("s2.my-basin.s")!.nodeId;
-  const way = await wayTo(leader, (gateway) => cluster.until(fence(gateway, "first")));
-  const arrive = await holdUp(cluster, way, (signal) =>
-    forNobody(() => fence(way.gateway, "old", signal)),
-  );
-  await cluster.until(fence(leader, "new"));
-  await arrive();
-  const append = { records: [{ body: "x" }], fencing_token: "new" };
-  expect((await cluster.until(post(leader, "streams/s/records", append))).status).toBe(200);
 }, 30_000);
 
 test("a share group's deletion whose client has left does not take the offsets of its successor", async () => {

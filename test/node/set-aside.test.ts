@@ -137,7 +137,7 @@ test("unconfirmed records can be read, warn nobody, and are bounded by size and 
     const levels = new Set<string>();
     const open = () =>
       new UnconfirmedRecords(dir, {
-        world: { now: () => now },
+        clock: { wall: () => now, passed: () => now },
         log: { write: (level) => void levels.add(level) },
         bounds: { bytesMax: 40_000, ageMsMax: 100 },
       });
@@ -188,7 +188,7 @@ test("copies in a row keep the bound without listing the folder each time", asyn
   try {
     let now = 20_000;
     const records = new UnconfirmedRecords(dir, {
-      world: { now: () => now },
+      clock: { wall: () => now, passed: () => now },
       log: { write: () => undefined },
       bounds: { bytesMax: 40_000, ageMsMax: Infinity },
     });
@@ -210,7 +210,7 @@ test("copies in a row keep the bound without listing the folder each time", asyn
 test("the thread is free while unconfirmed records are flushed", async () => {
   const dir = mkdtempSync(join(tmpdir(), "rivulet-aside-"));
   try {
-    const parts = { world: { now: () => 1 }, log: { write: () => undefined } };
+    const parts = { clock: { wall: () => 1, passed: () => 1 }, log: { write: () => undefined } };
     const records = new UnconfirmedRecords(dir, parts);
     const names = () => readdirSync(join(dir, "set-aside", "unconfirmed"));
     const kept = records.keep({ logId: "t/3", offset: 7 }, [batchOf("a").bytes]);
@@ -225,7 +225,7 @@ test("the thread is free while unconfirmed records are flushed", async () => {
 test("copies of one offset in one millisecond each get a file", async () => {
   const dir = mkdtempSync(join(tmpdir(), "rivulet-aside-"));
   try {
-    const parts = { world: { now: () => 1 }, log: { write: () => undefined } };
+    const parts = { clock: { wall: () => 1, passed: () => 1 }, log: { write: () => undefined } };
     const records = new UnconfirmedRecords(dir, parts);
     const keep = (byte: number) => records.keep({ logId: "t/3", offset: 7 }, [Uint8Array.of(byte)]);
     const files = [await keep(1), ...(await Promise.all([keep(2), keep(3)]))];
@@ -258,6 +258,22 @@ test.each(["flat", "sealed"])("consume --file goes on behind damage in a %s file
     const all = await consume("");
     expect(all).toMatchObject({ code: 1, offsets: "0,2,0,1,2" });
     expect(all.err).toContain("Partition 0, offsets 1 to 1: damaged");
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
+});
+
+test("a copy that is made before the clock is confirmed is not taken for an old one", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "rivulet-aside-"));
+  try {
+    const now = 40 * 86_400_000;
+    let passed = 0;
+    const clock = { wall: () => now, passed: () => passed };
+    const records = new UnconfirmedRecords(dir, { clock, log: { write: () => undefined } });
+    const file = await records.keep({ logId: "t/3", offset: 7 }, [Uint8Array.of(1)]);
+    passed = now;
+    records.prune();
+    expect(readFileSync(file)).toHaveLength(1);
   } finally {
     rmSync(dir, { recursive: true });
   }

@@ -1,6 +1,7 @@
 // POST /streams/{stream}/records: one batch as JSON or Protocol Buffers, or a session of many.
 
 import { Buffer } from "node:buffer";
+import { renewGrace } from "../../../../src/leaving.ts";
 import type { Stream } from "../../../../src/s2/catalog.ts";
 import { s2Error } from "../../../../src/s2/errors.ts";
 import { batchLimits, checked, commandOf, hasCommand } from "../../../../src/s2/records.ts";
@@ -62,7 +63,12 @@ function submit(
   if (trims(input)) streamFor(call, "delete");
   const { timestamping } = (rowOf(s2.catalog.recent(), stream) ?? stream).config;
   const append = () => s2.streams.open(stream).appender.append({ input, session, timestamping });
-  return (hasCommand(input) ? forCaller(http, append) : append()).then((ack) => {
+  const command = () => {
+    // A session may be hours old.
+    renewGrace(http.services.world.monotonic());
+    return append();
+  };
+  return (hasCommand(input) ? forCaller(http, command) : append()).then((ack) => {
     http.services.metrics.recordsWritten += input.records.length;
     return ack;
   });
