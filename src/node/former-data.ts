@@ -21,6 +21,7 @@ import {
   metadataCopyFile,
   readModelFile,
 } from "./data-folder.ts";
+import { checkMovable } from "./journal-place.ts";
 
 /** Whether the folder has a journal that may hold something. Throws where the disk does not tell. */
 export function hasJournal(dir: string): boolean {
@@ -29,13 +30,15 @@ export function hasJournal(dir: string): boolean {
 }
 
 /** Moves what is there aside. Returns where to; null: there was nothing. Throws Fault storage_failed. */
-export const setFormerAside = (dir: string, now: number): string | null =>
-  setAside(dir, now, (kept) => {
+export function setFormerAside(dir: string, now: number): string | null {
+  if (hasJournal(dir)) checkMovable(dir);
+  return setAside(dir, now, (kept) => {
     moveDerived(dir, kept);
     renameSync(journalFolder(dir), journalFolder(kept));
     // Else the start would fence the producers of the cluster that it joins.
     if (isThere(lossFile(dir))) renameSync(lossFile(dir), lossFile(kept));
   });
+}
 
 /** The same, but the journal stays too, to be salvaged where it is: a start that found none after a crash would keep nothing. */
 export const setTwinAside = (dir: string, now: number): string | null =>

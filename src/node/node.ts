@@ -81,6 +81,7 @@ import { lossOutlet, setAsideAloud, setAsideIn, spareBytes } from "./set-aside.t
 import { UnconfirmedRecords } from "./unconfirmed-records.ts";
 import { forgetOrder, leftBehind, orderObeyed, readOrder, takeOrder } from "./recovering.ts";
 import { openStorage, peek, type FolderHeld, type Opened, type Storage } from "./storage.ts";
+import { checkJournalPlace } from "./journal-place.ts";
 
 export interface NodeOptions extends Pick<BrokerOptions, "tier"> {
   /** The data folder, or a store in memory. */
@@ -183,6 +184,7 @@ export async function startNode(
   lost: Fault | null = null,
 ): Promise<RunningNode | FolderHeld> {
   const { kafka = null, storage } = given;
+  if ("dir" in storage) checkJournalPlace(storage.dir, given.log ?? silentLog);
   const known = kafka === null || !("dir" in storage) ? kafka : withKnownPort(storage.dir, kafka);
   // Members that start together on one machine find the same Kafka port free, and only one of them gets it.
   const missed: number[] = [];
