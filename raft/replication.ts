@@ -76,7 +76,8 @@ export function handleAppendResponse<P>(
     handleRejection(core, progress, message);
     return false;
   }
-  if (message.logTerm > 0 && differs(core.log, { index: message.index, term: message.logTerm })) {
+  const isClaim = message.logTerm > 0 && message.index > progress.match;
+  if (isClaim && differs(core.log, { index: message.index, term: message.logTerm })) {
     // It has committed another entry there, and so is no copy of this one. An append behind it shows it that.
     progress.forget(message.index);
     sendAppend(core, message.from);

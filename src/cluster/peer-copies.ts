@@ -46,12 +46,13 @@ export function serveCopies(
     const isHere = host.incarnationOf(state.logId) === state.incarnation;
     const remembers = isHere && isTrusted && !hasLostVote(state);
     const reach = reachOf(state, replica);
+    const stateIndex = state.snapshotIndex;
     const copy = toldCopy(copyOf(state, nodeId), isHere ? replica : null);
     const changes = isHere ? copy.configuration.changes : [];
     const removals = (
       await Promise.all(changes.map((at) => removalsAt(journal, state, at)))
     ).flat();
-    return { ...copy, logId: state.logId, leads, reach, remembers, removals };
+    return { ...copy, logId: state.logId, leads, reach, remembers, removals, stateIndex };
   };
   calls.serve(verb, async ({ head }) => {
     const wanted = new Set(head as readonly string[]);

@@ -49,6 +49,7 @@ import type { StartingNode } from "./older-metadata.ts";
 import { askForCopies, copyOf, type PeerCopy } from "./peer-copies.ts";
 import {
   floorFor,
+  hasLostState,
   newestConfiguration,
   verdictOn,
   type LogCopy,
@@ -293,7 +294,9 @@ export class Quarantine {
     }
     // Of one or two voters each has a change before it commits, so one that the log here lacks proves a loss. Not behind a
     // promotion whose commit it has missed; but a copy from that moment looks the same, and would lose what it has acknowledged since.
-    const isProven = copies.some(({ configuration }) => configuration.index > own.lastIndex);
+    const isProven = copies.some(
+      (one) => one.configuration.index > own.lastIndex || hasLostState(one, own),
+    );
     if (isProven) return verdict;
     if (hasForgottenElection(candidate, copies)) return verdict;
     // Without any sign of a loss, a node that is down must not stop a partition that is only being moved to it.
@@ -350,9 +353,12 @@ export class Quarantine {
       await this.#adopt(candidate, configuration);
       if (this.#parts.host.incarnationOf(candidate.logId) !== incarnation) return;
     }
-    const { logId, own } = candidate;
+    const { logId, own, stored } = candidate;
+    // They may have the only whole copy of what is damaged here.
+    const lost = stored?.damage.flatMap((one) => one.index ?? []) ?? [];
+    const index = Math.min(own.lastIndex + 1, ...lost);
     for (const replica of ahead.map(replicaOf)) {
-      await this.#parts.stranded.askToSetAside({ logId, replica, index: own.lastIndex + 1 });
+      await this.#parts.stranded.askToSetAside({ logId, replica, index });
       await this.#replace(logId, replica);
     }
     // The newer configuration may have silenced it.

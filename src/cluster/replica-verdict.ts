@@ -26,6 +26,8 @@ export interface LogCopy {
   readonly remembers?: boolean;
   /** Likewise: those of its configuration's changes that may take a vote away without a joint configuration. */
   readonly removals?: readonly Removal[];
+  /** Likewise: of its stored state. One from a leader may lie beyond the log's end. */
+  readonly stateIndex?: number;
 }
 
 export interface Removal {
@@ -96,7 +98,13 @@ function knowsLater(other: LogCopy, own: LogCopy): boolean {
 /** A learner was told the members at an index that its sole voter has lost. It would pass over each change up to there, its own
  *  promotion too: it would acknowledge records as a voter, and still look like a learner that nobody has counted on. */
 function isMisled(other: LogCopy, own: LogCopy): boolean {
-  return isAlone(own) && !isVoter(other) && wasToldBeyond(other, own);
+  return (isAlone(own) && !isVoter(other) && wasToldBeyond(other, own)) || hasLostState(other, own);
+}
+
+/** A learner got a state from its sole voter, at an index which that has lost. It would pass over the new entries up to there. */
+export function hasLostState(other: LogCopy, own: LogCopy): boolean {
+  const isLearner = other.configuration.state.voters.length > 0 && !isVoter(other);
+  return isAlone(own) && isLearner && (other.stateIndex ?? 0) > own.lastIndex;
 }
 
 function wasToldBeyond({ configuration }: LogCopy, own: LogCopy): boolean {

@@ -265,3 +265,52 @@ test.each(["on its disk", "in memory alone"])(
     expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a", "b"]);
   },
 );
+
+test("and one that has a state of the lost time, beyond its log", async () => {
+  const { cluster, logId, write, start } = await written([5]);
+  const [{ broker }, , , learner, loser] = cluster.nodes;
+  await cluster.until(loser.cutLogs("t"));
+  await write("b");
+  using paged = sendUpTo(logId, 0, 4);
+  const receive = paged.getMockImplementation()!;
+  let isHeard = false;
+  paged.mockImplementation(function (this: HostedReplica, message) {
+    if (isHeard || this !== learner.host.replica(logId)) receive.call(this, message);
+  });
+  await move(cluster, 1, [4]);
+  await cluster.world.run(1_000);
+  const restore = backUp(loser);
+  const end = loser.host.replica(logId)!.lastIndex;
+  for (const value of "long lost") await write(value);
+  isHeard = true;
+  await cluster.world.run(15_000);
+  const { snapshotIndex, incarnation } = learner.host.stored(logId)!;
+  expect(snapshotIndex).toBeGreaterThan(end);
+  restore();
+  await cluster.world.run(100);
+  paged.mockRestore();
+  await start(loser);
+  await cluster.eventually("the move", () => broker.controller.state.unsettled === 0);
+  expect(learner.host.incarnationOf(logId)).toBeGreaterThan(incarnation);
+  await write("c");
+});
+
+test("the replaced learner sets aside what is damaged at the restored voter", async () => {
+  const { cluster, logId, write, start } = await written([5]);
+  const [, , , learner, loser] = cluster.nodes;
+  await write("only");
+  const { number, lastIndex } = loser.host.replica(logId)!;
+  for (const value of "bc") await write(value);
+  using paged = sendUpTo(logId, loser.host.replica(logId)!.lastIndex, 4);
+  const restore = backUp(loser);
+  for (const value of "lost") await write(value);
+  await move(cluster, 1, [4]);
+  await cluster.world.run(1_000);
+  restore();
+  loser.store.loseFlush({ log: number, index: lastIndex });
+  await cluster.world.run(100);
+  paged.mockRestore();
+  await start(loser);
+  await cluster.world.run(30_000);
+  expect(learner.setAside).toContain("only");
+});

@@ -142,3 +142,13 @@ test("a follower that waits to be led back to where the logs part serves no read
   follower.step(from(2, "MsgReadIndexResp", { term: 2, index: 5, context: 1 }));
   expect(follower.ready().readStates).toEqual([]);
 });
+
+test("a late answer with a guessed term takes back no match that was compared", () => {
+  const leader = node();
+  leader.campaign();
+  settle(leader);
+  leader.step(from(2, "MsgVoteResp", { term: 2 }));
+  leader.step(from(2, "MsgAppResp", { term: 2, index: 7 }));
+  leader.step(from(2, "MsgAppResp", { term: 2, index: 5, logTerm: 9 }));
+  expect(leader.core.tracker.progress(2)!.match).toBe(7);
+});
