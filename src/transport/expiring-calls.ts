@@ -19,6 +19,8 @@ import type { CallAnswer, CallRequest } from "./calls.ts";
 
 /** Above a round trip around the earth. A change whose connection breaks waits so long, ms. */
 const lifeMs = 1_000;
+/** What held up the question may have held up its client's hang-up too, as a pause of this process does, ms. */
+const hangUpMs = 100;
 /** Of another node's clock to this one's, at the least: NTP slews each by up to 0.05%. */
 const rateMin = 0.999;
 
@@ -74,7 +76,8 @@ export class ExpiringCalls {
         if (members["isLate"] !== true) throw thrown;
       }
       roundTripMs = world.monotonic() - sentAt;
-      sentAt += roundTripMs;
+      if (roundTripMs > lifeMs) await sleep(world, hangUpMs);
+      sentAt = world.monotonic();
     } while (sentAt < until && !hasLeft(sentAt));
     throw new Fault("request_timed_out", `Call ${verb} reached node ${to} too late`);
   }

@@ -111,3 +111,17 @@ test("a change is not sent again once its door has stopped waiting for it", asyn
     ended: [{ told: "request_timed_out none" }],
   });
 });
+
+test("nor for a client whose hang-up is read just behind the refusal, as after a pause", async () => {
+  const { world, line, ask, begun } = await acquainted();
+  line.ms = 1_500;
+  const connection = new AbortController();
+  void onBehalfOf({ signal: connection.signal, graceEnd: 0 }, () => {
+    ask("late");
+    return new Promise(() => undefined);
+  });
+  await world.run(3_010);
+  connection.abort();
+  await world.run(60_000);
+  expect(begun).toEqual([]);
+});
