@@ -1,6 +1,6 @@
 // Fences and trims in a cluster, whose callers may leave.
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 // A first import takes real time.
 import "../../edge/server/compat/s2/api.ts";
 import { forNobody } from "../../src/leaving.ts";
@@ -57,18 +57,41 @@ const data = frame(field(3, [1]));
 const command = (name: string, body: number[]) =>
   frame([...field(2, field(2, Buffer.from(name))), ...field(3, body)]);
 
+const fenceOf = (body: string) => ({ records: [{ headers: [["", "fence"]], body }] });
+const withNewToken = { records: [{ body: "x" }], fencing_token: "new" };
+
 test("a late fence does not replace the next one", async () => {
   const { cluster, post, leader } = await withStream();
   const fence = (nodeId: number, body: string, signal?: AbortSignal) =>
-    post(nodeId, records, { records: [{ headers: [["", "fence"]], body }] }, signal);
+    post(nodeId, records, fenceOf(body), signal);
   const way = await wayTo(leader, (gateway) => cluster.until(fence(gateway, "first")));
   const arrive = await holdUp(cluster, way, async (signal) => [
     await forNobody(() => fence(way.gateway, "old", signal)),
   ]);
   await cluster.until(fence(leader, "new"));
   await arrive();
-  const append = { records: [{ body: "x" }], fencing_token: "new" };
-  expect(await cluster.until(post(leader, records, append))).toBe(200);
+  expect(await cluster.until(post(leader, records, withNewToken))).toBe(200);
+});
+
+test("nor does one whose client left while its stream was looked up", async () => {
+  const { cluster, world, post, leader } = await withStream();
+  const gateway = leader === 2 ? 3 : 2;
+  const { transport } = cluster.node(gateway);
+  const send = transport.send.bind(transport);
+  const held: Parameters<typeof send>[] = [];
+  const spy = spyOn(transport, "send").mockImplementation((...all) =>
+    all[1] === "call" ? held.push(all) > 0 : send(...all),
+  );
+  const connection = new AbortController();
+  void post(gateway, records, fenceOf("old"), connection.signal);
+  await world.run(1_200);
+  connection.abort();
+  await cluster.until(post(leader, records, fenceOf("new")));
+  await world.run(1_000);
+  spy.mockRestore();
+  for (const all of held) send(...all);
+  await world.run(10_000);
+  expect(await cluster.until(post(leader, records, withNewToken))).toBe(200);
 });
 
 test("an old session may send its last frames and hang up", async () => {

@@ -65,7 +65,7 @@ function submit(
   const append = () => s2.streams.open(stream).appender.append({ input, session, timestamping });
   const command = () => {
     // A session may be hours old.
-    renewGrace(http.services.world.monotonic());
+    if (!http.context.request.signal.aborted) renewGrace(http.services.world.monotonic());
     return append();
   };
   return (hasCommand(input) ? forCaller(http, command) : append()).then((ack) => {
