@@ -2,7 +2,7 @@
 // was given. Skipped where there is no Node or no POSIX shell.
 
 import { afterAll, beforeEach, describe, expect, test } from "bun:test";
-import { chmodSync, copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -256,8 +256,9 @@ async function launch(at: string, args: readonly string[], path?: string) {
   return { stdout, stderr, code };
 }
 
+/** With its line: a shell makes the file before it writes. */
 async function appears(file: string): Promise<void> {
-  while (!existsSync(join(folder, file))) await Bun.sleep(5);
+  while (Bun.file(join(folder, file)).size === 0) await Bun.sleep(5);
 }
 
 function heard(): string {
