@@ -1,7 +1,7 @@
 // A node as a process: what it says, how it ends, what keeps it from starting.
 
 import { afterAll, beforeEach, describe, expect, test } from "bun:test";
-import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { spawn } from "node:child_process";
@@ -115,9 +115,9 @@ describe("rivulet start", () => {
 
   test("tells in one line of a journal folder that cannot be listed", async () => {
     mkdirSync(join(data, "journal"), { recursive: true });
-    symlinkSync("segments", join(data, "journal", "segments"));
+    writeFileSync(join(data, "journal", "segments"), "");
     const { code, err } = await run("start", "--data", data, "--http", "127.0.0.1:0");
-    expect(err).toMatch(/^rivulet: Cannot start: ELOOP.*segments'\n$/);
+    expect(err).toMatch(/^rivulet: Cannot start: ENOTDIR.*segments'\n$/);
     expect(code).toBe(1);
   }, 20_000);
 
