@@ -13,6 +13,7 @@ import { allows, rulesOf } from "../cluster/placement-rules.ts";
 import { includes, type TopicState } from "../cluster/topic-state.ts";
 import { refuse, type Done, type Refusal } from "../errors.ts";
 import type { PartitionReport } from "../partition/report.ts";
+import { plural } from "../plural.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import type { Sessions } from "./sessions.ts";
 import { reportsAwake, type Topic, type Topics } from "./topics.ts";
@@ -152,7 +153,7 @@ export class Reassignments {
     if (silent !== undefined) return `node ${silent} does not answer`;
     const factor = layout.factor(topic.state.factor);
     if (nodes.length >= factor) return null;
-    return `the topic keeps ${factor} replicas, got ${nodes.length}`;
+    return `the topic keeps ${plural(factor, "replica")}, got ${nodes.length}`;
   }
 }
 

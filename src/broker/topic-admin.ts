@@ -30,6 +30,7 @@ import { doubted, refusalOf, refuse, type Done, type Refusal } from "../errors.t
 import { forNobody } from "../leaving.ts";
 import type { Journal } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
+import { plural } from "../plural.ts";
 import { within, type World } from "../world.ts";
 import type {
   ChangesFrom,
@@ -475,7 +476,7 @@ export class TopicAdmin {
       nodes.length > 0 ? layout.fault(nodes) : "each partition needs a node, and they count from 0";
     const fault = isWhole
       ? replicas.map(faultOf).find((one) => one !== null)
-      : `the assignment must name nodes of ${partitions} partitions, got ${replicas.length}`;
+      : `the assignment must name nodes of ${plural(partitions, "partition")}, got ${replicas.length}`;
     if (fault === undefined && isEven) return null;
     const why = fault ?? "each partition needs as many replicas";
     return refuse("invalid_replica_assignment", `Cannot place replicas of topic ${name}: ${why}`);
@@ -565,9 +566,9 @@ function factorFault(
 ): Refusal | null {
   if (factor === null || (Number.isInteger(factor) && factor >= 1 && factor <= machines))
     return null;
-  const unit = `${machines === nodes.length ? "node" : "machine"}${machines === 1 ? "" : "s"}`;
+  const found = plural(machines, machines === nodes.length ? "node" : "machine");
   const within = rules.only === null ? "" : " within placement.only";
-  const detail = `Cannot create topic ${name}: the replication factor must be ${machines === 1 ? 1 : `1 to ${machines}`} (the cluster has ${machines} ${unit}${within}), got ${factor}`;
+  const detail = `Cannot create topic ${name}: the replication factor must be ${machines === 1 ? 1 : `1 to ${machines}`} (the cluster has ${found}${within}), got ${factor}`;
   return refuse("invalid_replication_factor", detail, { members: { nodes: machines } });
 }
 

@@ -2,12 +2,13 @@
 
 import { topicNameFault } from "../legal-topic-name.ts";
 import type { Options } from "../options/table.ts";
+import { plural } from "../plural.ts";
 import { clusterName, type Acl } from "../security/acls.ts";
 import { principalOf } from "../security/principals.ts";
 import { Client } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
-import { plural, tableLines } from "./format.ts";
+import { tableLines } from "./format.ts";
 import { printEach } from "./outcome.ts";
 import { warnOfUnheard } from "./unheard.ts";
 

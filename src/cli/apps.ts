@@ -6,12 +6,13 @@ import { join } from "node:path";
 import { connect } from "../../edge/client/client.ts";
 import { namesOf } from "../app-names.ts";
 import type { LogLine, TaskStatus } from "../jobs/job.ts";
+import { plural } from "../plural.ts";
 import { checkRunnable, isAppName, type TaskReport } from "../streams/runtime/run-options.ts";
 import { keepProcessAlive, systemWorld } from "../world.ts";
 import { Client, segment, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, reasonOf, WrongUsage } from "./failure.ts";
-import { plural, tableLines } from "./format.ts";
+import { tableLines } from "./format.ts";
 import { print, printEach, tell } from "./outcome.ts";
 
 interface App {

@@ -15,11 +15,12 @@ import { parseIsoTime } from "../iso-time.ts";
 import { lockFile } from "../journal/lock-file.ts";
 import { identityFile } from "../node/data-folder.ts";
 import { tildeFault } from "../options/values.ts";
+import { plural } from "../plural.ts";
 import { systemWorld as world } from "../world.ts";
 import { unlessLeaving, unreachable, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
-import { byteText, plural, tableLines, timeText } from "./format.ts";
+import { byteText, tableLines, timeText } from "./format.ts";
 import { printEach } from "./outcome.ts";
 
 const followMs = 600_000;

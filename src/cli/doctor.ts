@@ -6,10 +6,11 @@ import { connect } from "node:net";
 import { parseAddress } from "../address.ts";
 import { checkMetrics, type CheckResult } from "../monitoring/checks.ts";
 import { readPage } from "../monitoring/samples.ts";
+import { plural } from "../plural.ts";
 import type { AlertsAnswer } from "./alerts.ts";
 import type { Target } from "./client.ts";
 import type { Invocation } from "./commands.ts";
-import { escapeCell, plural, tableLines } from "./format.ts";
+import { escapeCell, tableLines } from "./format.ts";
 import {
   askAt,
   askCluster,

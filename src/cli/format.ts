@@ -1,5 +1,7 @@
 // Values as people read them: bytes, times, tables, text.
 
+import { plural } from "../plural.ts";
+
 const units = ["B", "kB", "MB", "GB", "TB"] as const;
 
 /** "512 B", "1.5 GB"; a thousand makes the next unit, as disks are sold. */
@@ -18,11 +20,6 @@ export function timeText(ms: number): string {
   const minutes = Math.floor(seconds / 60);
   if (minutes < 120) return `${minutes} min ${Math.floor(seconds) % 60} s`;
   return `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
-}
-
-/** "1 topic", "2 topics" */
-export function plural(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }
 
 /** "none", "12 records, the first for 3.10 s" */

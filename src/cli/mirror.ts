@@ -1,9 +1,10 @@
 // rivulet mirror: create, list, status, switch, promote, delete.
 
+import { plural } from "../plural.ts";
 import { Client, segment, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
-import { plural, tableLines } from "./format.ts";
+import { tableLines } from "./format.ts";
 import { print, tell } from "./outcome.ts";
 import { readSecretFile } from "./text-file.ts";
 

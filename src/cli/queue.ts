@@ -2,11 +2,12 @@
 
 import { Buffer } from "node:buffer";
 import { decoding } from "../../edge/client/reading.ts";
+import { plural } from "../plural.ts";
 import { portions } from "../portions.ts";
 import { Client, isObject, parseJson, segment } from "./client.ts";
 import type { Invocation, Run } from "./commands.ts";
 import { Failure } from "./failure.ts";
-import { plural, tableLines } from "./format.ts";
+import { tableLines } from "./format.ts";
 import { lineGroups } from "./lines.ts";
 import { configChanges } from "./topics.ts";
 

@@ -3,6 +3,7 @@
 import { bytesOf, objectsOf } from "../backup/manifest.ts";
 import { planRestore, restore, type Plan, type RestoreWish } from "../backup/restore.ts";
 import { findBackup } from "../backup/upkeep.ts";
+import { plural } from "../plural.ts";
 import { word } from "../shell-word.ts";
 import {
   archiveOf,
@@ -16,7 +17,7 @@ import {
 } from "./backup.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
-import { byteText, plural } from "./format.ts";
+import { byteText } from "./format.ts";
 import { lineGroups } from "./lines.ts";
 
 export async function restoreBackup(call: Invocation): Promise<number> {

@@ -5,10 +5,10 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { referredSubject, type SchemaVersion } from "../../edge/contract/schema-text.ts";
+import { plural } from "../plural.ts";
 import { isObject, parseJson } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure } from "./failure.ts";
-import { plural } from "./format.ts";
 import { SchemaClient, settingPath, versionsPath } from "./schema-client.ts";
 import { readText } from "./schema-file.ts";
 

@@ -6,11 +6,12 @@ import {
   schemaLines,
   type SchemaVersion,
 } from "../../edge/contract/schema-text.ts";
+import { plural } from "../plural.ts";
 import { InvalidSchema } from "../registry/format.ts";
 import { segment } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
-import { plural, tableLines } from "./format.ts";
+import { tableLines } from "./format.ts";
 import { print } from "./outcome.ts";
 import { notCompatible, SchemaClient, subjectPath, versionsPath } from "./schema-client.ts";
 import { schemaBody } from "./schema-file.ts";

@@ -2,7 +2,8 @@
 
 import { cellText, ShownRows } from "../../edge/client/sql-rows.ts";
 import type { HeadLine, SqlLine } from "../../edge/contract/sql-lines.ts";
-import { escapeCell, escapeControls, plural, tableLines } from "./format.ts";
+import { plural } from "../plural.ts";
+import { escapeCell, escapeControls, tableLines } from "./format.ts";
 import type { Terminal } from "./terminal.ts";
 
 /** Rows of a finite result that share their columns' widths. */

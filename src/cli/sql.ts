@@ -2,12 +2,13 @@
 
 import { SqlSession } from "../../edge/client/sql-session.ts";
 import type { SqlLine } from "../../edge/contract/sql-lines.ts";
+import { plural } from "../plural.ts";
 import { SqlError } from "../sql/errors.ts";
 import { tokenize } from "../sql/lexer.ts";
 import { Client, describeProblem } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { ClosedPipe, Failure, WrongUsage } from "./failure.ts";
-import { escapeControls, plural } from "./format.ts";
+import { escapeControls } from "./format.ts";
 import { SqlScreen } from "./sql-screen.ts";
 import type { Terminal } from "./terminal.ts";
 import { readTextFile } from "./text-file.ts";

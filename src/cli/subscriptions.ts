@@ -1,8 +1,9 @@
 // rivulet subscriptions: put, list, describe, attempts, test, pause, resume, rotate, delete.
 
+import { plural } from "../plural.ts";
 import { Client, segment, type Ask } from "./client.ts";
 import type { Invocation, Run } from "./commands.ts";
-import { escapeControls, plural, tableLines } from "./format.ts";
+import { escapeControls, tableLines } from "./format.ts";
 import { print, tell } from "./outcome.ts";
 
 /** The members of answers that these commands print; there may be more. */

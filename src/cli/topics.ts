@@ -1,7 +1,8 @@
 // rivulet topics: list, create, describe, alter, delete.
 
+import { plural } from "../plural.ts";
 import type { Invocation } from "./commands.ts";
-import { plural, tableLines } from "./format.ts";
+import { tableLines } from "./format.ts";
 import { Client, isObject, segment } from "./client.ts";
 import { WrongUsage } from "./failure.ts";
 import { nameValues } from "./name-value.ts";

@@ -9,6 +9,7 @@ import { followFolder } from "../node/known-level.ts";
 import { topicNames } from "../node/topic-names.ts";
 import type { Damage } from "../journal/journal.ts";
 import { verifyFolder, type VerifyProgress, type VerifyReport } from "../journal/verify.ts";
+import { plural } from "../plural.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure } from "./failure.ts";
 import type { Terminal } from "./terminal.ts";
@@ -78,7 +79,7 @@ async function printWords(
   for (const one of damage) await terminal.out(`${sentence(one)}\n`);
   for (const one of report.harmless) terminal.say(`Harmless: ${one}`);
   const verdict = damage.length === 0 ? "no damage" : `${damage.length} damaged`;
-  const size = `${report.entries} entries, ${megabytes(report.bytes)} in ${report.files.length} ${report.files.length === 1 ? "file" : "files"}`;
+  const size = `${report.entries} entries, ${megabytes(report.bytes)} in ${plural(report.files.length, "file")}`;
   terminal.say(`Verified ${report.dir}: ${size}, ${verdict}`);
 }
 

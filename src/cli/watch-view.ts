@@ -7,9 +7,10 @@
 // Promise: pure; the worst comes first, so that what does not fit is what is well. Left to others: what is known
 // (watch-model.ts), where it goes (watch.ts).
 
+import { plural } from "../plural.ts";
 import { internalLast } from "./cluster-answers.ts";
 import { unreachable } from "../assert.ts";
-import { escapeCell, plural, tableLines, timeText, waitingText } from "./format.ts";
+import { escapeCell, tableLines, timeText, waitingText } from "./format.ts";
 import type { MemberRow } from "./cluster-answers.ts";
 import {
   controllerName,

@@ -1,6 +1,7 @@
 // What administrators ask: which groups there are, who is in them, and that something of them goes.
 
 import { refuse, type Refusal } from "../errors.ts";
+import { plural } from "../plural.ts";
 import { ClassicGroup, nothing } from "./classic/classic-group.ts";
 import { consumerProtocolType, readTopics } from "./consumer-protocol.ts";
 import { assignorOf, namesWanted } from "./consumer/assignment.ts";
@@ -191,7 +192,8 @@ export function deleteGroup(
   const share = shareState(turn.states, groupId);
   const members = share?.members.size ?? membersOf(turn, groupId);
   if (members === null) return notFound(groupId);
-  if (members > 0) return refuse("non_empty_group", `Group ${groupId} has ${members} members`);
+  if (members > 0)
+    return refuse("non_empty_group", `Group ${groupId} has ${plural(members, "member")}`);
   const offsets = offsetsState(turn.states, groupId);
   const ofOffsets = offsets === undefined ? [] : offsetTombstones(groupId, offsets);
   const pending = pendingRecordsOf(turn.states, groupId);
@@ -234,7 +236,10 @@ export function deleteOffsets(
   }
   const subscribed = subscribedTopics(turn, groupId);
   if (subscribed === null)
-    return refuse("non_empty_group", `Group ${groupId} has ${members} members of its own protocol`);
+    return refuse(
+      "non_empty_group",
+      `Group ${groupId} has ${plural(members, "member")} of its own protocol`,
+    );
   const stored = offsetsState(turn.states, groupId)?.topics;
   const isPending = pendingOf(turn.states, groupId);
   const records: GroupRecord[] = [];

@@ -2,6 +2,7 @@
 //
 // Promise: pure; a check of which the node tells nothing is left out. Left to others: asking, ports, versions (cli/doctor.ts).
 
+import { plural } from "../plural.ts";
 import type { Sample } from "./samples.ts";
 
 export interface CheckResult {
@@ -73,7 +74,7 @@ const checks: readonly Check[] = [
     check: "damage",
     found: ({ of }) => {
       const replicas = of("rivulet_replicas_with_damage");
-      return told(replicas, replicas === 0 ? "none" : `in ${replicas} replicas`);
+      return told(replicas, replicas === 0 ? "none" : `in ${plural(replicas, "replica")}`);
     },
     fails: ({ of }) => of("rivulet_replicas_with_damage") > 0,
     advice: "See RecordsDamaged at /docs/alerts",

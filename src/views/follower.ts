@@ -8,6 +8,7 @@
 
 import type { Broker } from "../broker/broker.ts";
 import { Fault, isDamaged } from "../errors.ts";
+import { plural } from "../plural.ts";
 import { isPastIncarnation } from "../records/incarnation.ts";
 import { damageText, hasLost, tags, trustMsOf } from "../streams/runtime/changelog-format.ts";
 import { Bell } from "../streams/runtime/waiting.ts";
@@ -111,7 +112,8 @@ export class Follower {
   #unavailable(ends: readonly number[]): Fault {
     const { offsets } = this.copy;
     const behind = ends.reduce((sum, end, at) => sum + Math.max(0, end - (offsets[at] ?? 0)), 0);
-    const state = behind > 0 ? `is ${behind} records behind` : "waits for the end of an epoch in";
+    const state =
+      behind > 0 ? `is ${plural(behind, "record")} behind` : "waits for the end of an epoch in";
     return new Fault(
       "view_unavailable",
       `This node's copy ${state} the app's changelog. ${troubleText(this.#parts.topic, this.#trouble)}`.trim(),

@@ -5,6 +5,7 @@
 
 import { doubted, refusalOf, refuse, type Done, type Refusal } from "../../errors.ts";
 import type { ShareConfigs } from "../../groups/share/share-configs.ts";
+import { plural } from "../../plural.ts";
 import type { Place, StartOffset, StateAnswer, StateRequest } from "../../shares/state-machine.ts";
 import { shareStateTopic } from "../coordinators.ts";
 import type { BrokerParts } from "../local-broker.ts";
@@ -160,7 +161,8 @@ async function whileEmpty(
 ) {
   const members = await membersOf(parts, groupId);
   if (typeof members !== "number") return members;
-  if (members > 0) return refuse("non_empty_group", `Group ${groupId} has ${members} members`);
+  if (members > 0)
+    return refuse("non_empty_group", `Group ${groupId} has ${plural(members, "member")}`);
   const changed = await change();
   await parts.forget(groupId, places);
   return changed;

@@ -25,6 +25,7 @@
 // Left to others: carrying the clocks' times (heartbeat.ts), what expires (state machines, retention).
 
 import { limits } from "../../limits.ts";
+import { plural } from "../../plural.ts";
 import type { Timer, World } from "../../world.ts";
 import { ClockReadings, type ClockNote } from "./clock-readings.ts";
 import { EarlyStamps } from "./early-stamps.ts";
@@ -427,5 +428,5 @@ function distanceText(ms: number): string {
   ] as const;
   const [name, size] = units.find(([, size]) => Math.abs(ms) >= size) ?? units[2];
   const count = Math.round(Math.abs(ms) / size);
-  return `${count} ${name}${count === 1 ? "" : "s"} ${ms > 0 ? "ahead of" : "behind"}`;
+  return `${plural(count, name)} ${ms > 0 ? "ahead of" : "behind"}`;
 }

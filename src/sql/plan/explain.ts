@@ -9,6 +9,7 @@
 //     COUNTRY STRING (key) = ORDERS.COUNTRY
 //     TOTAL BIGINT = SUM(ORDERS.TOTAL)
 
+import { plural } from "../../plural.ts";
 import type { PersistentQuery } from "../catalogue.ts";
 import { fail } from "../errors.ts";
 import type { ChangePlan, ExplainPlan, Plan, Planning } from "../plan.ts";
@@ -69,7 +70,7 @@ function explainChange(plan: ChangePlan, context: Planning): ExplainPlan {
   const lines = [
     ...plan.createTopics.map(
       ({ name, partitions }) =>
-        `Creates the topic ${name}, with ${partitions} partition${partitions === 1 ? "" : "s"}.`,
+        `Creates the topic ${name}, with ${plural(partitions, "partition")}.`,
     ),
     ...plan.registerSchemas.map(({ subject }) => `Registers a schema under ${subject}.`),
     ...plan.changes.map(

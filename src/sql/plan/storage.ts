@@ -1,6 +1,7 @@
 // How a source lies in its topic: formats, schemas, timestamp and the topic itself. Shared by CREATE with and without AS.
 
 import { topicNameFault } from "../../legal-topic-name.ts";
+import { plural } from "../../plural.ts";
 import { schemaPath, subjectPath } from "../../records/schema-id.ts";
 import {
   caseHint,
@@ -240,12 +241,12 @@ export async function topicsFor(
     if ((given.PARTITIONS ?? existing.partitions) !== existing.partitions)
       fail(
         "invalid_property",
-        `The topic ${name} exists with ${existing.partitions} partitions, not ${given.PARTITIONS}`,
+        `The topic ${name} exists with ${plural(existing.partitions, "partition")}, not ${given.PARTITIONS}`,
       );
     if (replicas !== undefined && replicas > (existing.replicas ?? replicas))
       fail(
         "invalid_property",
-        `The topic ${name} exists with ${existing.replicas} replicas, not ${replicas}`,
+        `The topic ${name} exists with ${plural(existing.replicas!, "replica")}, not ${replicas}`,
       );
     return [];
   }

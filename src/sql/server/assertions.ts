@@ -3,6 +3,7 @@
 import { RivuletError } from "../../../edge/client/client.ts";
 import { Fault } from "../../errors.ts";
 import type { TaskContext } from "../../jobs/task.ts";
+import { plural } from "../../plural.ts";
 import { schemaPath, subjectPath } from "../../records/schema-id.ts";
 import { registryOf } from "../../streams/runtime/registry-calls.ts";
 import { sleep } from "../../world.ts";
@@ -32,10 +33,10 @@ export function assertTopic(
       return [
         partitions !== undefined &&
           Number(partitions) !== found.partitions &&
-          `has ${found.partitions} partitions`,
+          `has ${plural(found.partitions, "partition")}`,
         replicas !== undefined &&
           Number(replicas) !== found.replicationFactor &&
-          `has ${found.replicationFactor} replicas`,
+          `has ${plural(found.replicationFactor, "replica")}`,
       ].filter((one) => one !== false);
     },
   });

@@ -7,6 +7,7 @@
 import { Fault } from "../../errors.ts";
 import { findTopic, lacksTopic, unless } from "../../jobs/client-errors.ts";
 import type { TaskContext } from "../../jobs/task.ts";
+import { plural } from "../../plural.ts";
 import { subjectPath } from "../../records/schema-id.ts";
 import { registryOf } from "../../streams/runtime/registry-calls.ts";
 import {
@@ -128,7 +129,7 @@ class Runner {
         yield {
           type: "done",
           text,
-          message: `Inserted ${length} ${length === 1 ? "row" : "rows"}`,
+          message: `Inserted ${plural(length, "row")}`,
         };
         break;
       }
