@@ -226,23 +226,27 @@ export class Stats implements StatsVerbs {
     return { head: { ok: true, reach, names: [...series.keys()], lengths }, body };
   }
 
-  /** By series: what other nodes tell of it. */
+  /** By series: what other nodes tell of it. Its leader comes first, and wins among equals: a new replica has missed records. */
   async #askOthers(
     names: readonly string[],
     step: Step,
   ): Promise<Map<string, readonly NodeCounts[]>> {
-    const { peers } = this.#parts.logs;
+    const { logs } = this.#parts;
     const found = new Map<string, readonly NodeCounts[]>();
     const ask = async ([to, of]: readonly [number, readonly string[]]): Promise<void> => {
-      const told = await peers.ask(writtenCall, { names: of, step }, { to, timeoutMs: askMs });
-      if (told.ok) for (const name of of) found.set(name, [...(found.get(name) ?? []), told]);
+      const told = await logs.peers.ask(writtenCall, { names: of, step }, { to, timeoutMs: askMs });
+      if (!told.ok) return;
+      for (const name of of) {
+        const others = found.get(name) ?? [];
+        found.set(name, logs.leaderOf(name) === to ? [told, ...others] : [...others, told]);
+      }
     };
     await Promise.all([...this.#whomToAsk(names, step)].map(ask));
     return found;
   }
 
   #whomToAsk(names: readonly string[], step: Step): ReadonlyMap<number, readonly string[]> {
-    const { controller, reachable, nodeId, logs } = this.#parts;
+    const { controller, reachable, nodeId, assignments } = this.#parts;
     const isOther = (id: number): boolean => id !== nodeId && reachable(id);
     if (this.#isWide)
       return new Map([...controller.state.nodes.keys()].filter(isOther).map((id) => [id, names]));
@@ -250,10 +254,9 @@ export class Stats implements StatsVerbs {
     const byNode = new Map<number, string[]>();
     for (const logId of names) {
       if (isWhole && this.#holds(logId)) continue;
-      const holders = idsOf(this.#parts.assignments.of(logId)).filter(isOther);
-      const leader = logs.leaderOf(logId);
-      const to = holders.find((id) => id === leader) ?? holders[0];
-      if (to !== undefined) byNode.set(to, [...(byNode.get(to) ?? []), logId]);
+      // Any of them may have run for longest.
+      for (const to of idsOf(assignments.of(logId)).filter(isOther))
+        byNode.set(to, [...(byNode.get(to) ?? []), logId]);
     }
     return byNode;
   }

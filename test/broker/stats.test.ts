@@ -74,6 +74,18 @@ test("a node that has just started asks those that have counted for longer", asy
   expect(sum(together.records)).toBe(180);
 });
 
+test("nodes that have restarted one after the other tell one history", async () => {
+  const cluster = await clusterWith(3);
+  await writeFor(cluster, 30);
+  for (const nodeId of [1, 2]) {
+    cluster.node(nodeId).crash();
+    await cluster.until(cluster.node(nodeId).start(), 90_000);
+    await cluster.world.run(60_000);
+  }
+  for (const nodeId of all)
+    expect(sum((await written(cluster, nodeId, "second")).written.records)).toBe(180);
+});
+
 test("what a node missed while it was down was not written when it came back", async () => {
   const cluster = await clusterWith(3);
   await writeFor(cluster, 2);
