@@ -45,8 +45,9 @@ function foldersOf(dir: string): string[] {
 }
 
 function isNew(dir: string): boolean {
+  if (isThere(identityFile(dir))) return false;
   const names = foldersOf(dir).flatMap((folder) => (isThere(folder) ? readdirSync(folder) : []));
-  return !isThere(identityFile(dir)) && names.every((name) => emptyNames.has(name));
+  return names.every((name) => emptyNames.has(name));
 }
 
 /** False also where the disk does not tell: what uses the folder will say why. */
