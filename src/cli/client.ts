@@ -36,6 +36,8 @@ export const everyRefusal = Array.from({ length: 200 }, (_, i) => 400 + i);
 export type Target = Pick<Options, "url" | "token" | "fetch">;
 
 export class Client {
+  /** Of the node that was asked last. */
+  url = "";
   readonly #asked = new Set<string>();
   readonly #nodes: Nodes;
 
@@ -47,7 +49,8 @@ export class Client {
     const urls = urlsOf(url);
     const watched = unlessSilent(unlessLeaving(fetch, urls), urls, world);
     const noted: Fetch = (asked, init) => {
-      this.#asked.add(baseOf(asked, urls));
+      this.url = baseOf(asked, urls);
+      this.#asked.add(this.url);
       return watched(asked, init);
     };
     this.#nodes = connect(urls, { token, fetch: noted });

@@ -246,7 +246,7 @@ async function readToEnd(client: Client, { call, printer, told }: Reading): Prom
         maxRecords: 1,
       });
   if (wanted.consistency !== undefined) tellAge(call, latest);
-  const endOf = endsOf(latest);
+  const endOf = endsOf(call, latest);
   for (let code = 0; ;) {
     for (const record of page.records)
       if (record.offset < endOf(record.partition)) await printer.print(record.toJSON());
@@ -295,7 +295,13 @@ function pageReader(client: Client, topic: string): (options: ReadOptions) => Pr
 
 type EndOf = (partition: number) => number;
 
-function endsOf({ partitions }: Page): EndOf {
+/** Says where an open transaction comes before the end. */
+function endsOf({ terminal }: Invocation, { partitions }: Page): EndOf {
+  const held = partitions.filter((one) => (one.lastStableOffset ?? Infinity) < one.highWatermark);
+  if (held.length > 0)
+    terminal.say(
+      `Partition ${held.map((one) => one.partition).join(", ")} ends before a transaction that is still open. --uncommitted reads on`,
+    );
   const ends = new Map(
     partitions.map((one) => [one.partition, one.lastStableOffset ?? one.highWatermark]),
   );
@@ -398,7 +404,10 @@ async function followInGroup(client: Client, { call, printer, told }: Reading): 
   if (from !== null && from !== "earliest" && from !== "latest")
     throw new WrongUsage("With --group, --from is where a new group begins: earliest or latest");
   const endOf = untilEnd
-    ? endsOf(await client.read(positionals[0], { from: "latest", isolation: isolationOf(call) }))
+    ? endsOf(
+        call,
+        await client.read(positionals[0], { from: "latest", isolation: isolationOf(call) }),
+      )
     : () => Infinity;
   // A poll may wait long for its answer. This shows at once whether there is a node.
   if (!untilEnd) await client.admin.listTopics({ prefix: positionals[0] }).next();

@@ -21,11 +21,12 @@ export async function status(call: Invocation): Promise<number> {
   // First: a removed node refuses only this, and is passed over from then on.
   const cluster = await clusterOf(client);
   const { json, headers } = await client.ask("/readyz", { accept: [503] });
+  const { url } = client;
   const answer = isObject(json) ? json : {};
   const samples = readPage(await (await client.send("/metrics")).text());
   const metrics = new Map(samples.map(({ name, value }) => [name, value]));
   const told = {
-    url: options.url,
+    url,
     ready: answer.ready === true,
     reason: typeof answer.reason === "string" ? answer.reason : null,
     warnings: Array.isArray(answer.warnings) ? answer.warnings.map(String) : [],

@@ -370,6 +370,11 @@ describe("status", () => {
     expect(json).toMatchObject({ ready: true, node: "1" });
     expect(json.topics).toBeGreaterThan(0);
   });
+
+  test("names the node that has answered", async () => {
+    const { out } = await runLine(`status --url http://127.0.0.1:1,${broker.url}`);
+    expect(out).toStartWith(`Node 1 at ${broker.url} is ready`);
+  });
 });
 
 describe("groups", () => {
@@ -384,7 +389,10 @@ describe("groups", () => {
     expect(described.out).toMatch(new RegExp(`${topic}-0 +2 +3 +1`));
     const reset = `groups reset ${group} --topic ${topic} --to`;
     expect((await run(`${reset} -1 --dry-run`)).out).toMatch(new RegExp(`${topic}-0 +2 +1\n`));
-    expect((await run(`${reset} latest`)).code).toBe(0);
+    expect((await run(`${reset} latest`)).err).toStartWith("Consumers of");
+    expect((await run(`groups reset mistyped --topic ${topic} --to 0`)).err).toStartWith(
+      "mistyped had no offsets there: is that its name?",
+    );
     const { out } = await run(`groups describe ${group} --json`);
     expect(JSON.parse(out)).toMatchObject({ lag: 0, members: [] });
     expect((await run(`${reset} 2026-02-31`)).err).toContain("--to must be earliest");

@@ -3,8 +3,9 @@
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { Admin } from "../../edge/client/admin.ts";
 import { defaultEnvironment } from "../../edge/client/environment.ts";
-import { startBroker, type TestBroker } from "../../src/testing/index.ts";
+import { startBroker, startCluster, type TestBroker } from "../../src/testing/index.ts";
 import { systemWorld } from "../../src/world.ts";
+import { Writer } from "../transactions/writer.ts";
 import { runLine } from "./memory-terminal.ts";
 
 let broker: TestBroker;
@@ -132,4 +133,20 @@ test("--until-end prints what is left when a deletion overtakes it, says so, and
   const { code, out, err } = await consume("overtaken --until-end");
   expect([code, out.slice(-9)]).toEqual([1, "999\n1002\n"]);
   expect(err).toEndWith('{"partition":0,"wanted":1000,"logStartOffset":1002}');
+});
+
+test("--until-end says that it ends before an open transaction", async () => {
+  await using cluster = await startCluster({ nodes: 1 });
+  await cluster.send("t", [{ value: "before" }]);
+  const { broker: own } = cluster.node(1).running!;
+  const writer = new Writer((ask) => ask(own), { transactionalId: "w", version: 2 });
+  await writer.init();
+  await writer.send("open");
+  const line = `consume t --until-end --url ${cluster.url}`;
+  const { out, err } = await runLine(line);
+  expect([out, err]).toEqual([
+    "before\n",
+    "Partition 0 ends before a transaction that is still open. --uncommitted reads on",
+  ]);
+  expect(await runLine(`${line} --uncommitted`)).toMatchObject({ out: "before\nopen\n", err: "" });
 });

@@ -58,6 +58,9 @@ function WriteForm({ source, model }: WriteFormProps) {
     model?.valueBase64 !== undefined ? "base64" : model?.value === null ? "null" : "text",
   );
   const [value, setValue] = useState(model?.valueBase64 ?? model?.value ?? "");
+  // A text area tells every line end as \n.
+  const lineEnd = format === "text" && model?.value?.includes("\r\n") ? "\r\n" : "\n";
+  const edit = (text: string): void => setValue(text.replaceAll("\n", lineEnd));
   const [headers, setHeaders] = useState(model?.headers ?? []);
   const exists = useExists(topic) || topic === source;
   // Its producer may place keys otherwise, as librdkafka does. In another partition a tombstone would delete nothing.
@@ -95,7 +98,7 @@ function WriteForm({ source, model }: WriteFormProps) {
         value={key ?? ""}
         set={(text) => setKey(text || null)}
       />
-      {format !== "null" && <Field label="Value" type="multiline" value={value} set={setValue} />}
+      {format !== "null" && <Field label="Value" type="multiline" value={value} set={edit} />}
       <div class="fields">
         <Field label="Value is" value={format} set={setFormat} options={formats} />
         <Field label="Topic" value={topic} set={setTopic} />

@@ -119,6 +119,17 @@ test("a record is written digit for digit, and written again byte for byte", asy
   expect(await ask<RecordPage>(broker, "GET /v1/topics/orders/records")).toMatchObject({ records });
 });
 
+test("a value that is edited keeps its kind of line ends", async () => {
+  await using broker = await startBroker();
+  await broker.send("orders", [{ value: "one\r\ntwo" }]);
+  await using tab = await visit(broker, "topics/orders/0/0");
+  await tab.click("Write again");
+  await tab.enter({ Value: "one\nthree" });
+  await submit(tab);
+  const { records } = await ask<RecordPage>(broker, "GET /v1/topics/orders/records");
+  expect(records[1].value).toBe("one\r\nthree");
+});
+
 test("offsets move to exactly what the preview showed, once the group is empty", async () => {
   await using broker = await startBroker();
   await broker.createTopic("orders", { partitions: 2, configs: { "retention.ms": -1 } });
