@@ -9,6 +9,7 @@ export const errorCodes = {
   leaderNotAvailable: 5,
   notLeaderOrFollower: 6,
   coordinatorNotAvailable: 15,
+  invalidTopic: 17,
   notEnoughReplicas: 19,
   invalidRequiredAcks: 21,
   topicAuthorizationFailed: 29,

@@ -1,6 +1,7 @@
 // One topic with its partitions and leaders, as Metadata and DescribeTopicPartitions tell it.
 
 import { isInternalTopic } from "../cluster/topic-names.ts";
+import { topicNameFault } from "../legal-topic-name.ts";
 import { noUuid } from "../schema/field.ts";
 import type { Call } from "./api.ts";
 import { authorizedOperations } from "./authorized-operations.ts";
@@ -40,6 +41,7 @@ export async function describeTopic(
     return { ...none, name: asked.name ?? noName, errorCode: errorCodes.topicAuthorizationFailed };
   let topic = services.broker.topics.named(name);
   if (topic === null) {
+    if (topicNameFault(name) !== null) return { ...none, errorCode: errorCodes.invalidTopic };
     if (!mayCreate()) return { ...none, errorCode: errorCodes.unknownTopicOrPartition };
     // Where nothing is created, forWrite() still finds a topic that another node has just made.
     const creates = services.config.autoCreateTopics && !isInternalTopic(name);

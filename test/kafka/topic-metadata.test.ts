@@ -11,3 +11,16 @@ test("an unknown topic id has a null name only in versions that allow it", async
       topics: [{ errorCode: 100, name: version < 12 ? "" : null }],
     });
 }, 30_000);
+
+test("a name that no topic can have is told as invalid, also where nothing is created", async () => {
+  await using broker = await startBroker();
+  await using client = await WireClient.connect(broker.kafka);
+  const names = ["orders", "orders "];
+  const topics = names.map((name) => ({ name }));
+  const told = [{ errorCode: 3 }, { errorCode: 17 }];
+  const body = { topics, allowAutoTopicCreation: false };
+  expect(await client.ask({ name: "Metadata", version: 9, body })).toMatchObject({ topics: told });
+  expect(
+    await client.ask({ name: "DescribeTopicPartitions", version: 0, body: { topics } }),
+  ).toMatchObject({ topics: told });
+}, 30_000);
