@@ -168,6 +168,7 @@ describe("requests that nobody understands", () => {
     ["invalid_request", { ...joining, rebalanceTimeoutMs: -1 }],
     ["invalid_request", { ...joining, topics: null }],
     ["invalid_request", { ...joining, memberId: "" }],
+    ["invalid_request", { ...joining, groupId: "" }],
     ["invalid_request", { memberEpoch: -3 }],
     ["unsupported_assignor", { ...joining, assignor: "mine" }],
     ["group_id_not_found", { memberEpoch: 3 }],

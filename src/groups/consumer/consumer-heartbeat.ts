@@ -36,6 +36,7 @@ export function faultOf(request: Heartbeat): Refusal | null {
   const { memberId, memberEpoch, instanceId, rackId, assignor } = request;
   const isJoining = memberEpoch === epochs.join;
   const faults: readonly (readonly [isWrong: boolean, detail: string])[] = [
+    [request.groupId === "", "GroupId can't be empty."],
     [memberId === "", "MemberId can't be empty."],
     [instanceId === "", "InstanceId can't be empty."],
     [rackId === "", "RackId can't be empty."],
