@@ -35,6 +35,12 @@ const idEndings = { earliest: "", latest: "-latest", none: "-none" };
 /** How long a member may go on with records of a partition that another one is to have: Kafka's max.poll.interval.ms. */
 const rebalanceTimeoutMs = 300_000;
 
+/** It may still read. With records and a token that is over, it would work on the same ones for ever. */
+const hungUp = refuse(
+  "invalid_request",
+  "A new member leaves when its caller closes its side of the connection: keep it open until the answer",
+);
+
 export interface Held extends InHand {
   readonly topic: string;
 }
@@ -268,12 +274,13 @@ export class GroupMember {
   }
 
   /** A new member whose caller gets no token, because it is refused or has hung up, gives its partitions back. It commits
-   *  nothing: nobody has seen what was read for it. */
-  async leaveIfUntold(refusal: Refusal | null): Promise<void> {
-    if (!this.isNew || this.#epoch === 0) return;
-    if (refusal === null && !this.#call.context.request.signal.aborted) return;
+   *  nothing: nobody has seen what was read for it. Returns what the caller is to hear; null: its answer. */
+  async leaveIfUntold(refusal: Refusal | null): Promise<Refusal | null> {
+    if (!this.isNew || this.#epoch === 0) return refusal;
+    if (refusal === null && !this.#call.context.request.signal.aborted) return null;
     await this.finish(false);
     await this.leave();
+    return refusal ?? hungUp;
   }
 
   /** The refusal as its caller must hear it: what the request has committed before stays so. */

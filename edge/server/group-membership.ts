@@ -14,8 +14,9 @@ export async function handleJoin(
 ): Promise<HttpAnswer> {
   const member = await memberOf(call, body);
   if ("ok" in member) return call.refuse(member);
-  const refusal = (await member.speak()) ?? (await placeNew(call, member));
-  await member.leaveIfUntold(refusal);
+  const refusal = await member.leaveIfUntold(
+    (await member.speak()) ?? (await placeNew(call, member)),
+  );
   if (refusal !== null) return call.refuse(member.told(refusal));
   const { token, assignment, heartbeatMs, held } = member;
   const positions = held.map(({ topic, partition, next }) => ({ topic, partition, offset: next }));

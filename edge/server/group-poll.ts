@@ -69,8 +69,8 @@ export async function handlePoll(call: RouteContext): Promise<HttpAnswer> {
     (await poll.wait.during(() => poll.run(), unreadable)) ??
     call.lapsed() ??
     unreadable();
-  await member.leaveIfUntold(refusal);
-  return refusal === null ? call.text(200, poll.answer()) : call.refuse(member.told(refusal));
+  const why = await member.leaveIfUntold(refusal);
+  return why === null ? call.text(200, poll.answer()) : call.refuse(member.told(why));
 }
 
 /** A debt may outlast the session: without this commit the same records would come, and be paid for, for ever. */

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Broker } from "../../src/broker/broker.ts";
+import { systemWorld } from "../../src/world.ts";
 import { openDoor, overriding } from "./harness.ts";
 import { createDoor } from "./web-door.ts";
 
@@ -46,3 +47,20 @@ test("of a poll and its repeat that find different ends, both begin where the fi
   const { json } = await node.ask("GET /v1/groups/billing/offsets");
   expect(json.items).toMatchObject([{ offset: 0 }, { partition: 1, offset: 0 }]);
 });
+
+test.each(["poll", "join"])(
+  "a first %s whose caller has closed its sending side gives no token of a member that has left",
+  async (verb) => {
+    const node = await openDoor();
+    await using _ = { [Symbol.asyncDispose]: () => node.close() };
+    await node.ask("POST /v1/topics/orders/records", { records: [{ value: "a" }] });
+    // The broker's clock, by which a caller's grace ends.
+    const door = createDoor({ ...node, world: systemWorld });
+    const body = JSON.stringify({ topics: ["orders"] });
+    const request = { method: "POST", headers, body, signal: AbortSignal.abort() };
+    const answer = await door.fetch(new Request(`http://localhost/v1/groups/g/${verb}`, request));
+    door.close();
+    expect(await answer.json()).toMatchObject({ status: 400, code: "invalid_request" });
+    expect((await node.ask("GET /v1/groups/g")).json).toMatchObject({ members: [] });
+  },
+);
