@@ -6,7 +6,7 @@
 //
 // Promise: submit() settles with what the committed command did, as every node will see it; listeners hear of each
 // change in commit order, before submit() settles, and of what a leader's snapshot skipped. The log is cut behind a
-// durable snapshot every snapshotEvery commands, so that it stays short. Nothing is applied that this program may not
+// durable snapshot every snapshotEvery entries, so that it stays short. Nothing is applied that this program may not
 // understand: behind a rise to a level that it cannot do the state stands still, and says why. Left to others: what a
 // command does (cluster-state.ts), placement (placement.ts), bringing about what the state wants (reconciler.ts).
 
@@ -42,7 +42,7 @@ import { WantedIncarnation } from "./wanted-incarnation.ts";
 
 export { controllerLogId };
 
-/** Commands between two snapshots: a replay of this many takes a few ms. */
+/** Entries between two snapshots: a replay of this many takes a few ms. */
 const snapshotEvery = 1_000;
 
 /** A node of a cluster that starts does not wait longer for a leader: it may be the first of all that come up. */
@@ -92,7 +92,8 @@ export class Controller implements StateMachine {
   /** Checked after each apply. */
   readonly #conditions = new Conditions();
   #appliedIndex = 0;
-  #appliedSinceSnapshot = 0;
+  /** Where the last cut that was tried here would have the log start. */
+  #cutIndex = 0;
   #cutting = false;
   #copy: MetadataCopy | undefined;
   #recovering = false;
@@ -315,7 +316,10 @@ export class Controller implements StateMachine {
     if (last === undefined) return;
     this.#appliedIndex = last.index;
     this.#conditions.check();
-    if (this.#appliedSinceSnapshot < snapshotEvery) return;
+    if (this.#replica?.ready !== true) return;
+    // By the log itself: a count would begin anew with each start.
+    const firstIndex = Math.max(this.#replica.logStart.index, this.#cutIndex);
+    if (last.index + 1 - firstIndex < snapshotEvery) return;
     const { index, term: prevTerm, baseOffset: offset } = last;
     void this.#cut({ index: logIndex(index + 1), prevTerm, offset });
   }
@@ -538,7 +542,6 @@ export class Controller implements StateMachine {
   #applyOne(entry: LogEntry, meta: Uint8Array): void {
     const state = this.#coming ?? this.#state;
     const applied = state.apply(decodeCommand(meta, this.levels), entry.time);
-    this.#appliedSinceSnapshot += 1;
     if (applied.ok && this.#coming === null) {
       if (applied.change.kind === "level") this.#followLevel();
       for (const change of applied.first ? [applied.first, applied.change] : [applied.change]) {
@@ -575,7 +578,7 @@ export class Controller implements StateMachine {
   async #cut(start: LogStart): Promise<void> {
     if (this.#cutting) return;
     this.#cutting = true;
-    this.#appliedSinceSnapshot = 0;
+    this.#cutIndex = start.index;
     // The journal's health and the next commands tell of a fault.
     await this.cutAt(start).catch(() => undefined);
     this.#cutting = false;
