@@ -403,6 +403,7 @@ export class Controller implements StateMachine {
     this.#coming = new ClusterState();
     this.#recent = new RecentlyApplied();
     this.#appliedIndex = 0;
+    this.#cutIndex = 0;
   }
 
   /** Waits until the replica that began anew has everything, and goes on with its state; refuses once it is superseded. */
