@@ -244,12 +244,6 @@ export class Catalogue {
     return logs.map(({ log }) => ({ log, bytes: Number(this.#db.scalar(sum, [log])) }));
   }
 
-  /** The same of all that have entries here. */
-  allBytes(): LogBytes[] {
-    const rows = this.#db.all(`SELECT ${asNumbers("log")}, sum(bytes) FROM segment GROUP BY log`);
-    return rows.map(([log, bytes]) => ({ log: Number(log), bytes: Number(bytes) }));
-  }
-
   /** Enters whole files. Their spans take the place of what older jobs have there; states that were merged no longer lie
    *  in the files `merged`. `measure` tells the batch bytes in what is left of a span that they cover in part: with an
    *  estimate, retention by size would delete too much. Without it such a rest counts as empty. */

@@ -110,7 +110,7 @@ export class SegmentKeeper {
     this.#isOpen = true;
     const lastOf = (log: number) => this.#catalogue.spanBefore(log, Number.MAX_SAFE_INTEGER);
     const lastIndexes = new Map(logs.map(({ log }) => [log, lastOf(log)?.lastIndex ?? 0]));
-    return { bytes: this.#catalogue.allBytes(), lastIndexes, damage };
+    return { bytes: this.#catalogue.bytes(logs), lastIndexes, damage };
   }
 
   #checkOpen(): void {

@@ -285,3 +285,19 @@ test.each([
   },
   30_000,
 );
+
+test("a log whose sealed entries were all deleted has no size after a restart", async () => {
+  await using folder = new FolderJournal({ fileRowsMax: 50 });
+  await folder.open();
+  const replica = folder.create("a/0");
+  await folder.append(replica, { count: 60 });
+  await folder.sealed();
+  await folder.journal.trim(replica, {
+    index: logIndex(61),
+    prevTerm: term(1),
+    offset: offset(60),
+  });
+  await until(() => folder.journal.liveBytes(replica) === 0);
+  await folder.restart();
+  await until(() => folder.journal.liveBytes(replica) === 0);
+});
