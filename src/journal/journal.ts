@@ -405,7 +405,7 @@ export interface Journal {
   ): Promise<FoundTimestamp | null>;
   /** Where the log should start so that old entries fall away; null when nothing would. By age no entry goes that is as
    *  young as `timestampMin`, nor one that cannot be read, nor what stands behind it; by size at least `bytesMax` is left.
-   *  Either may keep more, for a while. Never beyond endIndex. */
+   *  Either may keep more, for a while, and a jump of offsets until a record behind it goes. Never beyond endIndex. */
   retentionPoint(
     replica: LocalReplicaId,
     keep: { readonly timestampMin: number | null; readonly bytesMax: number | null },

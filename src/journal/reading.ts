@@ -9,7 +9,7 @@
 
 import { Fault } from "../errors.ts";
 import type { FoundTimestamp, LogStart, ReadRequest, ReadResult, StatePart } from "./journal.ts";
-import { logIndex, offset, type LogIndex } from "../quantities.ts";
+import { logIndex, offset, offsetsSkipped, type Offset, type LogIndex } from "../quantities.ts";
 import { shortageOf, sleep, type World } from "../world.ts";
 import { firstExtent, isIoError } from "./bad-sectors.ts";
 import type { Disk } from "./disk.ts";
@@ -205,8 +205,9 @@ export class Reading {
     const { timestampMin, bytesMax } = keep;
     const byAge = timestampMin === null ? null : await this.#youngPlace(log, timestampMin);
     const bySize = bytesMax === null ? null : await this.#surplusPlace(log, bytesMax);
-    const later = (bySize?.index ?? 0) > (byAge?.index ?? 0) ? bySize : byAge;
-    if (later === null) return null;
+    const furthest = (bySize?.index ?? 0) > (byAge?.index ?? 0) ? bySize : byAge;
+    if (furthest === null) return null;
+    const later = await this.#beforeJumps(log, furthest);
     if (later.index <= log.logStart.index) {
       // Within a cleaned block only the offset moves.
       const moves = later.offset > log.logStart.offset;
@@ -252,6 +253,26 @@ export class Reading {
       },
     );
     return first ?? placeAt(log, log.rows.end);
+  }
+
+  /** A jump of offsets goes only with a record behind it. A reader that stands before or in it has missed nothing: out of range,
+   *  it would go by its reset policy, and skip the new records. */
+  async #beforeJumps(log: ReplicaLog, place: Place): Promise<Place> {
+    if (place.offset - log.logStart.offset < offsetsSkipped) return place;
+    const last = await this.#entryWith(log, offset(place.offset - 1));
+    // In a cleaned block retention stops at an empty batch by itself.
+    if (last === undefined || last.index <= log.cleaned.index) return place;
+    const isJump = last.maxTimestamp < 0 && place.offset - last.baseOffset >= offsetsSkipped;
+    return isJump ? this.#beforeJumps(log, { index: last.index, offset: last.baseOffset }) : place;
+  }
+
+  async #entryWith(log: ReplicaLog, at: Offset) {
+    const from = { offset: at };
+    const index = flatIndex(log, from);
+    if (index !== null)
+      return { index, baseOffset: log.offsetAt(index), maxTimestamp: log.rows.maxTimestamp(index) };
+    const bounds = { endIndex: log.rows.first, maxBytes: 0, dataOnly: true };
+    return (await this.#sealedPage(log, from, bounds)).entries.at(0);
   }
 
   async #placeOf(log: ReplicaLog, index: number): Promise<Place | null> {

@@ -243,7 +243,7 @@ export class PartitionTiering {
     return await this.#logHas(batches);
   }
 
-  /** Retention passes a recovery's jump at once, and with it the offsets of lost records of any age. What cannot be read counts as young. */
+  /** The log start may pass a recovery's jump at once, and with it the offsets of lost records of any age. What cannot be read counts as young. */
   async #isYoung(object: SweptObject, retentionMs: number | null): Promise<boolean> {
     const { buckets, host } = this.#parts;
     if (retentionMs === null || !object.isWhole) return false;

@@ -6,7 +6,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Fault } from "../../src/errors.ts";
 import { FileDisk } from "../../src/journal/file-disk.ts";
-import { logIndex, offset, term, type LocalReplicaId } from "../../src/quantities.ts";
+import { emptyEntry } from "../../src/journal/lost-entries.ts";
+import {
+  logIndex,
+  offset,
+  offsetsSkipped,
+  term,
+  type LocalReplicaId,
+} from "../../src/quantities.ts";
 import { FolderJournal, until } from "./folder-journal.ts";
 import { readState, writeState, type SavedState } from "./states.ts";
 
@@ -191,6 +198,29 @@ describe("retention", () => {
     expect(await startAfter(rig, damaged, keep)).toBe(40);
     expect(await startAfter(rig, damaged, { timestampMin: 2_000 })).toBe(40);
   });
+
+  test.each(["flat", "sealed"])(
+    "keeps jumps of offsets until a record behind them goes: %s",
+    async (where) => {
+      await using rig = new FolderJournal({ fileRowsMax: 100 });
+      await rig.open();
+      const [log, other] = [rig.create("a/0"), rig.create("b/0")];
+      await rig.append(log, { count: 5 });
+      for (const index of [logIndex(6), logIndex(7)]) {
+        const { nextOffset: baseOffset } = rig.journal.state(log);
+        const jump = { index, term: term(1), baseOffset, offsetCount: offsetsSkipped, time: 0 };
+        await rig.journal.enqueue({ replica: log, entries: [emptyEntry(jump)] });
+      }
+      expect(await startAfter(rig, log, { timestampMin: 500 })).toBe(6);
+      await rig.append(log, { count: 2, timestamp: 1_000 });
+      if (where === "sealed") {
+        for (const count of [99, 1]) await rig.append(other, { count });
+        await rig.sealed();
+      }
+      expect(await startAfter(rig, log, { timestampMin: 500 })).toBe(6);
+      expect(await startAfter(rig, log, { timestampMin: 2_000 })).toBe(10);
+    },
+  );
 
   test("by size keeps what was promised, however the bytes are spread", async () => {
     await using rig = new FolderJournal({ fileRowsMax: 300 });

@@ -9,7 +9,7 @@ import { tiered, TieredSite } from "./tiered-site.ts";
 
 setDefaultTimeout(60_000);
 
-/** The partition's only replica is lost, and the survivor's retention has passed the jump. Returns the keys of its object. */
+/** The partition's only replica is lost, and the survivor's retention has passed the jump with an old record. Returns the keys of its object. */
 function loseTiered(site: TieredSite): string[] {
   const [survivor, ...lost] = site.machines;
   const configs = { ...tiered, "retention.ms": "180000" };
@@ -31,7 +31,10 @@ function loseTiered(site: TieredSite): string[] {
     survivor.kill();
     survivor.start();
     site.run(20_000);
-    expect(site.offset("earliest")).toBe(offsetsPassedOver);
+    expect(site.offset("earliest")).toBe(0);
+    site.await(site.write(survivor.broker!, epochMs - 180_000));
+    site.run(20_000);
+    expect(site.offset("earliest")).toBeGreaterThan(offsetsPassedOver);
   } finally {
     failing.mockRestore();
   }
