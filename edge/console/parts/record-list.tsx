@@ -45,12 +45,14 @@ export function RecordList({ feed, isHeld, chosen, choose, resume }: RecordListP
   };
 
   const paddingTop = `${Math.min(first, records.length) * rowHeight}px`;
-  const rows = records.slice(first, end).map((record) => {
+  const shown = records.slice(first, end);
+  const offsetLength = exact(Math.max(0, ...shown.map(({ offset }) => offset))).length;
+  const rows = shown.map((record) => {
     const key = `${record.partition}/${record.offset}`;
     return <Row key={key} {...{ feed, record, chosen, choose }} />;
   });
   return (
-    <div class="records">
+    <div class="records" style={{ "--offset-length": offsetLength }}>
       <ListHead />
       <div
         class="window"

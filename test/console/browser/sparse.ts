@@ -36,3 +36,22 @@ test("markers and aborted records are neither listed nor waited for", async () =
   await tab.sees("h1", ["Groups / a#b"]);
   expect(await ask<object>(cluster, "GET /v1/groups/a%23b")).toMatchObject({ lag: 0, lagMs: 0 });
 });
+
+test("an offset behind a recovery's jump is shown whole", async () => {
+  await using cluster = await startCluster({ nodes: 1 });
+  await ask(cluster, "POST /v1/topics/t/records", { records: [{ value: "new" }] });
+  await using tab = await visit(cluster, "topics");
+  await tab.page.route(isPage, async (route) => {
+    const response = await route.fetch();
+    const body = (await response.text()).replace('"offset":0', '"offset":4000000123');
+    await route.fulfill({ response, body });
+  });
+  await tab.page.goto("topics/t");
+  await tab.sees(".window .number", "4,000,000,123");
+  const cell = tab.page.locator(".window .number").first();
+  expect(await cell.evaluate((one) => one.scrollWidth - one.clientWidth)).toBe(0);
+});
+
+/** Not the long polls, which are still open when a test ends. */
+const isPage = (url: URL): boolean =>
+  url.pathname.endsWith("/records") && !url.searchParams.has("waitMs");
