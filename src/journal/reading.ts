@@ -9,7 +9,7 @@
 
 import { Fault } from "../errors.ts";
 import type { FoundTimestamp, LogStart, ReadRequest, ReadResult, StatePart } from "./journal.ts";
-import { logIndex, offset, offsetsSkipped, type Offset, type LogIndex } from "../quantities.ts";
+import { isJump, logIndex, offset, type LogIndex, type Offset } from "../quantities.ts";
 import { shortageOf, sleep, type World } from "../world.ts";
 import { firstExtent, isIoError } from "./bad-sectors.ts";
 import type { Disk } from "./disk.ts";
@@ -258,12 +258,12 @@ export class Reading {
   /** A jump of offsets goes only with a record behind it. A reader that stands before or in it has missed nothing: out of range,
    *  it would go by its reset policy, and skip the new records. */
   async #beforeJumps(log: ReplicaLog, place: Place): Promise<Place> {
-    if (place.offset - log.logStart.offset < offsetsSkipped) return place;
+    if (!isJump(place.offset - log.logStart.offset)) return place;
     const last = await this.#entryWith(log, offset(place.offset - 1));
     // In a cleaned block retention stops at an empty batch by itself.
     if (last === undefined || last.index <= log.cleaned.index) return place;
-    const isJump = last.maxTimestamp < 0 && place.offset - last.baseOffset >= offsetsSkipped;
-    return isJump ? this.#beforeJumps(log, { index: last.index, offset: last.baseOffset }) : place;
+    if (last.maxTimestamp >= 0 || !isJump(place.offset - last.baseOffset)) return place;
+    return await this.#beforeJumps(log, { index: last.index, offset: last.baseOffset });
   }
 
   async #entryWith(log: ReplicaLog, at: Offset) {
