@@ -20,6 +20,8 @@ import type { Topic, Topics } from "./topics.ts";
 
 /** How long a round waits for one partition, ms. Without a majority a cut lasts until there is one. */
 const cutWaitMsMax = 3_000;
+/** Before the first round, ms: a node that restarts more often than its interval would never have one. */
+const firstWaitMsMax = 300_000;
 
 export interface RetentionParts {
   readonly world: World;
@@ -57,12 +59,12 @@ export class Retention {
     this.#parts = parts;
   }
 
-  /** Begins the rounds; the first one comes after one interval, so that a start stays fast. */
-  start(): void {
+  /** Begins the rounds; the first one waits too, so that a start stays fast. */
+  start(waitMsMax = firstWaitMsMax): void {
     if (this.#stopped) return;
     const { world, settings } = this.#parts;
-    this.#timer = world.setTimer(settings.retentionCheckMs, () => {
-      void this.run().then(() => this.start());
+    this.#timer = world.setTimer(Math.min(settings.retentionCheckMs, waitMsMax), () => {
+      void this.run().then(() => this.start(Infinity));
     });
   }
 

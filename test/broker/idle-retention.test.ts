@@ -49,3 +49,18 @@ test("partitions that cannot elect a leader do not delay the retention of others
   await cluster.world.run(8_000);
   expect(await cluster.until(cluster.read(1, "z"))).toBe("offset_out_of_range");
 }, 60_000);
+
+test("records expire on a node that never runs for a whole interval of retention", async () => {
+  const settings = { "log.retention.check.interval.ms": "3600000" };
+  const cluster = await BrokerCluster.of(1, { settings });
+  const topic = { name: "t", configs: { "retention.ms": "10000" } };
+  granted(await cluster.until(cluster.broker(1).topics.create(topic)));
+  const batch = batchOf({ value: "x", timestamp: cluster.world.now() });
+  granted((await cluster.until(cluster.broker(1).records.produce(produce("t", batch))))[0]);
+  for (let life = 0; life < 5; life += 1) {
+    await cluster.world.run(900_000);
+    cluster.node(1).crash();
+    await cluster.until(cluster.node(1).start());
+  }
+  expect(await cluster.until(cluster.read(1, "t"))).toBe("offset_out_of_range");
+}, 60_000);
