@@ -25,6 +25,9 @@ afterAll(async () => {
 const write = (topic: string, value: string) =>
   ask(admin, `POST /v1/topics/${topic}/records`, { records: [{ value }] });
 
+const limit = (user: string, to: number | null) =>
+  ask(admin, "PATCH /v1/quotas", { user, rates: { consumer_byte_rate: to } });
+
 /** A user who may read the topic and the group of that name, and a subscription of theirs that has delivered. */
 async function subscriber(name: string) {
   await node.allow(name, "read", "topic", name);
@@ -65,6 +68,16 @@ test.each(["key", "acl"])(
     await until(() => one.values().includes("after"), "the record");
   },
 );
+
+test("deliveries that wait for the owner's quota go on when it is removed", async () => {
+  await limit("debtor", 0.000_1);
+  await using one = await subscriber("debtor");
+  await write("debtor", "after");
+  await until(async () => (await ask(admin, `GET ${one.path}`)).status.lag === 1, "the ack");
+  expect(one.values()).toEqual(["before"]);
+  await limit("debtor", null);
+  await until(() => one.values().includes("after"), "the record");
+});
 
 test("nobody subscribes beyond their rights, or touches another's subscription", async () => {
   await using one = await subscriber("ann");
