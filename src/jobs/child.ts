@@ -8,7 +8,7 @@ import process from "node:process";
 import { Fault } from "../errors.ts";
 import { noProxyVariables } from "../no-proxy.ts";
 import { childCommand } from "../program-files.ts";
-import type { Timer, World } from "../world.ts";
+import { systemWorld, type Timer, type World } from "../world.ts";
 import { beatMs } from "./messages.ts";
 import type { FromProcess, FromWorker, Step, ToWorker, WorkerSetup } from "./messages.ts";
 
@@ -75,7 +75,7 @@ export class Child {
     this.#runs.set(number, run);
     void run.ended.then(() => this.#runs.delete(number));
     this.#idleBeats = 0;
-    send({ type: "start", setup });
+    send({ type: "start", setup, aheadMs: this.#aheadMs() });
     return run;
   }
 
@@ -96,7 +96,13 @@ export class Child {
     this.kill("held a Worker that could not be ended");
   }
 
+  /** In whole seconds: two readings of one clock may differ too. */
+  #aheadMs(): number {
+    return Math.round((this.#world.now() - systemWorld.now()) / 1_000) * 1_000;
+  }
+
   #look(): void {
+    for (const run of this.#runs.values()) run.tellTime(this.#aheadMs());
     this.#idleBeats = this.#runs.size === 0 ? this.#idleBeats + 1 : 0;
     if (this.#idleBeats > idleBeatsMax) this.kill("was idle");
     else if (++this.#silentBeats > silentBeatsMax) this.kill("was silent for 30 s");
@@ -132,6 +138,10 @@ export class Run {
 
   get ended(): Promise<Ending> {
     return this.#ended.promise;
+  }
+
+  tellTime(aheadMs: number): void {
+    this.#send({ type: "time", aheadMs });
   }
 
   async stop(): Promise<void> {

@@ -31,7 +31,9 @@ export interface WorkerSetup {
 }
 
 export type ToWorker =
-  | { readonly type: "start"; readonly setup: WorkerSetup }
+  | { readonly type: "start"; readonly setup: WorkerSetup; readonly aheadMs: number }
+  /** At each beat: how far the node's time is ahead of its machine's clock. 0 unless that clock is wrong. */
+  | { readonly type: "time"; readonly aheadMs: number }
   | { readonly type: "stop" }
   /** Asks for the next answer; the first of its id has the question. */
   | { readonly type: "next"; readonly id: number; readonly question?: unknown }

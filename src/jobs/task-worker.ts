@@ -5,7 +5,7 @@ import { parentPort } from "node:worker_threads";
 import { connect, RivuletError } from "../../edge/client/client.ts";
 import { verifyChainsOnDeno } from "../deno-chains.ts";
 import { codes, Fault, type Code } from "../errors.ts";
-import { systemWorld as world, within } from "../world.ts";
+import { systemWorld, within, withWallClock } from "../world.ts";
 import { fenceIdOf, ownerCheck, takeFence } from "./fence.ts";
 import { kinds } from "./kinds.ts";
 import { beatMs, messageCharsMax, traceOf } from "./messages.ts";
@@ -18,6 +18,9 @@ const reportMs = 1_000;
 const lineCharsMax = 2_000;
 const linesPerBeatMax = 200;
 
+let aheadMs = 0;
+/** With the node's time: what a clock that is behind has stamped, retention deletes at once. */
+const world = withWallClock(systemWorld, () => systemWorld.now() + aheadMs);
 const stopping = new AbortController();
 const answerer = Promise.withResolvers<Answerer>();
 const talks = new Map<number, { left: AbortController; answers?: AsyncIterator<unknown> }>();
@@ -30,9 +33,12 @@ const tell = (message: FromWorker): void => parentPort?.postMessage(message, [])
 parentPort?.on("message", (message: ToWorker) => {
   switch (message.type) {
     case "start":
+      aheadMs = message.aheadMs;
       return void run(message.setup)
         .then(() => "It has ended by itself", traceOf)
         .then((trace) => tell({ type: "ended", trace }));
+    case "time":
+      return void (aheadMs = message.aheadMs);
     case "stop":
       for (const id of talks.keys()) leave(id);
       return stopping.abort();
