@@ -4,7 +4,7 @@
 // written (a slow pipe slows the command, nothing piles up); a closed pipe is told from every other fault, which is a Failure.
 
 import process from "node:process";
-import type { Readable } from "node:stream";
+import type { Readable, Writable } from "node:stream";
 import { ClosedPipe, Failure, reasonOf } from "./failure.ts";
 
 export interface Terminal {
@@ -33,6 +33,7 @@ export function systemTerminal(): Terminal {
   // A closed pipe arrives twice: at the write's callback, and as an event that would end the process if unheard.
   stdout.on("error", () => {});
   stderr.on("error", () => {});
+  if ("Deno" in globalThis) [stdout, stderr].forEach(handFaultsOn);
   return {
     out: (data) =>
       new Promise((resolve, reject) => {
@@ -49,6 +50,18 @@ export function systemTerminal(): Terminal {
       return process.stdin.isTTY;
     },
     watched: stderr.isTTY,
+  };
+}
+
+/** Deno 2.9 throws at a full disk, in the midst of whoever logs, and its stream then waits for that write for ever. */
+function handFaultsOn(stream: Writable): void {
+  const write = stream._write.bind(stream);
+  stream._write = (chunk, encoding, done) => {
+    try {
+      write(chunk, encoding, done);
+    } catch (fault) {
+      done(fault as Error);
+    }
   };
 }
 

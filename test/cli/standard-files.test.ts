@@ -39,6 +39,29 @@ test.skipIf(!existsSync("/dev/full"))("a full disk behind standard output too", 
   ]);
 });
 
+test.skipIf(!existsSync("/dev/full"))(
+  "on Deno too, a line that finds the disk full throws nothing, and the next one is tried",
+  () => {
+    const script = `
+      import { Failure } from "./src/cli/failure.ts";
+      import { systemTerminal } from "./src/cli/terminal.ts";
+      const { say, out } = systemTerminal();
+      say("lost");
+      const faults = [await out("one").catch(Object), await out("two").catch(Object)];
+      Deno.exit(faults.every((fault) => fault instanceof Failure) ? 0 : 9);`;
+    const full = openSync("/dev/full", "w");
+    const cwd = join(import.meta.dirname, "../..");
+    const deno = join(cwd, "node_modules/deno/deno");
+    const { status } = spawnSync(deno, ["eval", "--no-lock", script], {
+      cwd,
+      stdio: ["ignore", full, full],
+    });
+    closeSync(full);
+    expect(status).toBe(0);
+  },
+  30_000,
+);
+
 test.skipIf(!existsSync("/dev/full")).each(["a full disk", "a closed pipe"])(
   "a node serves although its output is %s",
   async (output) => {
