@@ -8,8 +8,17 @@
 // makes the read begin anew. Left to others: waiting for new entries.
 
 import { Fault } from "../errors.ts";
-import type { FoundTimestamp, LogStart, ReadRequest, ReadResult, StatePart } from "./journal.ts";
-import { isJump, logIndex, offset, type LogIndex, type Offset } from "../quantities.ts";
+import type {
+  FoundTimestamp,
+  LogEntry,
+  LogStart,
+  ReadRequest,
+  ReadResult,
+  StatePart,
+} from "./journal.ts";
+import { isJump, logIndex, offset, type LogIndex } from "../quantities.ts";
+import { nextOffsetAt, recordCountAt, splitBatches } from "../records/batch-layout.ts";
+import { isLossAt } from "../records/loss-batch.ts";
 import { shortageOf, sleep, type World } from "../world.ts";
 import { firstExtent, isIoError } from "./bad-sectors.ts";
 import type { Disk } from "./disk.ts";
@@ -90,10 +99,7 @@ export class Reading {
       if (refusal !== null) throw refusal;
       if (isBeyond(log, { ...request, from })) return nothing;
       const { generation } = log;
-      const index = flatIndex(log, from);
-      const page = await (index === null
-        ? this.#sealedPage(log, from, request)
-        : this.#flatPage(log, index, request));
+      const page = await this.#page(log, from, request);
       if (log.dropped) throw gone(log);
       // A damaged block may begin before the log does.
       const first = page.entries[0]?.index ?? page.damage?.lastIndex ?? page.nextIndex;
@@ -102,6 +108,13 @@ export class Reading {
       else if (page.damage === null) from = { index: page.nextIndex };
       else throw this.#damaged(log, page.damage);
     }
+  }
+
+  #page(log: ReplicaLog, from: From, bounds: Bounds): Promise<Page> {
+    const index = flatIndex(log, from);
+    return index === null
+      ? this.#sealedPage(log, from, bounds)
+      : this.#flatPage(log, index, bounds);
   }
 
   async #sealedPage(log: ReplicaLog, from: From, request: Bounds): Promise<Page> {
@@ -115,7 +128,7 @@ export class Reading {
     return { ...page, damage, entries: withOwnBatches(page.entries) };
   }
 
-  async #flatPage(log: ReplicaLog, index: number, request: ReadRequest): Promise<Page> {
+  async #flatPage(log: ReplicaLog, index: number, request: Bounds): Promise<Page> {
     this.counters.flatPages++;
     const file = log.rows.file(index);
     if (file === 0) return { entries: [], damage: rangeAt(log, index), nextIndex: index };
@@ -259,20 +272,13 @@ export class Reading {
    *  it would go by its reset policy, and skip the new records. */
   async #beforeJumps(log: ReplicaLog, place: Place): Promise<Place> {
     if (!isJump(place.offset - log.logStart.offset)) return place;
-    const last = await this.#entryWith(log, offset(place.offset - 1));
-    // In a cleaned block retention stops at an empty batch by itself.
-    if (last === undefined || last.index <= log.cleaned.index) return place;
-    if (last.maxTimestamp >= 0 || !isJump(place.offset - last.baseOffset)) return place;
-    return await this.#beforeJumps(log, { index: last.index, offset: last.baseOffset });
-  }
-
-  async #entryWith(log: ReplicaLog, at: Offset) {
-    const from = { offset: at };
-    const index = flatIndex(log, from);
-    if (index !== null)
-      return { index, baseOffset: log.offsetAt(index), maxTimestamp: log.rows.maxTimestamp(index) };
-    const bounds = { endIndex: log.rows.first, maxBytes: 0, dataOnly: true };
-    return (await this.#sealedPage(log, from, bounds)).entries.at(0);
+    const from = { offset: offset(place.offset - 1) };
+    const bounds = { endIndex: log.rows.end, maxBytes: 0, dataOnly: false };
+    const last = (await this.#page(log, from, bounds)).entries.at(0);
+    if (last === undefined) return place;
+    const end = Math.max(recordsEnd(last, place.offset), log.logStart.offset);
+    if (!isJump(place.offset - end)) return place;
+    return await this.#beforeJumps(log, { index: last.firstIndex ?? last.index, offset: end });
   }
 
   async #placeOf(log: ReplicaLog, index: number): Promise<Place | null> {
@@ -338,6 +344,14 @@ function rangeAt(log: ReplicaLog, index: number): DamagedRange {
   const firstOffset = log.rows.baseOffset(index);
   const bounds = { firstIndex: index, lastIndex: index, firstOffset, nextOffset: firstOffset };
   return known ?? { ...bounds, detail: "it is missing" };
+}
+
+/** Behind the entry's last record below the offset; without one, where the entry begins. No reader sees that of a loss batch. */
+function recordsEnd({ batch, baseOffset }: LogEntry, below: number): number {
+  const last = splitBatches(batch?.bytes ?? new Uint8Array(0)).findLast(
+    (one) => nextOffsetAt(one, 0) <= below && recordCountAt(one, 0) > 0 && !isLossAt(one, 0),
+  );
+  return last === undefined ? baseOffset : nextOffsetAt(last, 0);
 }
 
 const placeAt = (log: ReplicaLog, index: number): Place => ({ index, offset: log.offsetAt(index) });

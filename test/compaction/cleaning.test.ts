@@ -7,13 +7,15 @@ import { withDate, type TombstoneDate } from "../../src/journal/cleaning/cleaned
 import { OffsetMap } from "../../src/journal/cleaning/offset-map.ts";
 import { firstWholeIndex, isCleaned } from "../../src/journal/journal.ts";
 import { blockInPlaceOf } from "../../src/journal/lost-entries.ts";
-import { logIndex, offset, term } from "../../src/quantities.ts";
+import { logIndex, offset, offsetsSkipped, term } from "../../src/quantities.ts";
+import { writeEmptyBatch } from "../../src/records/batch-builder.ts";
 import {
   batchHeaderBytes,
   bytesBeforeLength,
   field,
   nextOffsetAt,
   stampCrc,
+  stampMaxTimestamp,
 } from "../../src/records/batch-layout.ts";
 import { Stream } from "../world/random.ts";
 import { keyedBatch, KeyedLog, markerBatch, type Pair } from "./keyed-log.ts";
@@ -85,6 +87,31 @@ test("retention by age reaches into a cleaned block", () => {
   const start = log.wait(log.journal.retentionPoint(log.replica, keep, logIndex(4)));
   expect(start).toMatchObject({ index: 1, offset: 2 });
 });
+
+test.each([
+  ["compaction has been at it", -1, true],
+  ["it has the time of its append, as in a restored topic or a mirror", 20, false],
+])(
+  "retention keeps a jump of offsets until a record behind it goes: %s",
+  (_, timestamp, cleans) => {
+    const log = new KeyedLog();
+    const put = (key: string, at: number) =>
+      log.append([keyedBatch([[key, "v"]], { timestamp: at })]);
+    const startAt = (timestampMin: number) =>
+      log.wait(
+        log.journal.retentionPoint(log.replica, { timestampMin, bytesMax: null }, logIndex(9)),
+      )?.offset;
+    const jump = new Uint8Array(batchHeaderBytes);
+    writeEmptyBatch(jump, offsetsSkipped);
+    stampMaxTimestamp(jump, 0, timestamp);
+    put("old", 10);
+    log.append([jump]);
+    if (cleans) log.wait(log.pass({ stableOffset: log.state.nextOffset }));
+    expect(startAt(25)).toBe(offset(1));
+    put("new", 30);
+    expect([startAt(25), startAt(35)]).toEqual([offset(1), offset(offsetsSkipped + 2)]);
+  },
+);
 
 test.each([
   ["a file that is emptied", 0],
