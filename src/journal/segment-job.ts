@@ -8,7 +8,8 @@
 // Promise: the files are durable and whole when the job returns them, and none is left when it throws. Left to others:
 // checking what comes in (the sources), entering what was written (segment-keeper.ts), when to go on (its caller, a step at a time).
 
-import { blockSum, entriesOf, seedOf, witnessOf, type Block } from "./block.ts";
+import { isJump } from "../quantities.ts";
+import { blockSum, entriesOf, isCleanedBlock, seedOf, witnessOf, type Block } from "./block.ts";
 import { faultOfNewFile, partSum, type Part, type SegmentFiles } from "./segment-file.ts";
 import type { SegmentHead, SegmentWriter, Span, StoredState } from "./segment-file.ts";
 import type { LogName } from "./segments.ts";
@@ -17,7 +18,7 @@ import type { LogName } from "./segments.ts";
 export interface LogSource extends LogName {
   /** Batch bytes, about. */
   readonly bytes: number;
-  /** In order and checked. One that does not follow the one before begins a new span. */
+  /** In order and checked. One that does not follow the one before, or holds a jump, begins a new span. */
   blocks(): Iterable<Block>;
   parts(): Iterable<Omit<Part, "span">>;
 }
@@ -110,7 +111,8 @@ function* writeLog(
   /** The heads of each span's last block, which tell its last term. */
   const lastBlocks = new Map<{ lastTerm: number }, Block>();
   for (const block of source.blocks()) {
-    if (span?.lastIndex !== block.firstIndex - 1) span = begin(block.firstIndex, block.firstOffset);
+    if (span?.lastIndex !== block.firstIndex - 1 || holdsJump(block))
+      span = begin(block.firstIndex, block.firstOffset);
     span.lastIndex = block.lastIndex;
     span.nextOffset = block.nextOffset;
     span.maxTimestamp = Math.max(span.maxTimestamp, block.maxTimestamp);
@@ -128,3 +130,7 @@ function* writeLog(
   }
   for (const [index, bytes] of stateBytes) states.push({ span: span!.id, index, bytes });
 }
+
+/** Retention may keep a jump of offsets for ever, and a span goes only as a whole. Compaction leaves such gaps everywhere. */
+const holdsJump = (block: Block): boolean =>
+  isJump(block.nextOffset - block.firstOffset) && !isCleanedBlock(block);

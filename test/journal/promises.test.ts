@@ -222,6 +222,24 @@ describe("retention", () => {
     },
   );
 
+  test("gives back the room of records that were sealed with a jump behind them", async () => {
+    await using rig = new FolderJournal({ fileRowsMax: 100 });
+    await rig.open();
+    const [log, other] = [rig.create("a/0"), rig.create("b/0")];
+    await rig.append(log, { count: 50, bytes: 100_000 });
+    const [index, baseOffset] = [logIndex(51), offset(50)];
+    const jump = { index, term: term(1), baseOffset, offsetCount: offsetsSkipped, time: 0 };
+    const hardState = { term: term(1), vote: 1, commit: index };
+    await rig.journal.enqueue({ replica: log, entries: [emptyEntry(jump)], hardState });
+    for (const count of [99, 1]) await rig.append(other, { count });
+    await rig.sealed();
+    const keep = { timestampMin: young, bytesMax: null };
+    await rig.journal.trim(log, (await rig.journal.retentionPoint(log, keep, logIndex(52)))!);
+    await until(() => rig.usedBytes() < 1_000_000);
+    await rig.restart();
+    expect(await rig.read(log, 51)).toEqual([51]);
+  });
+
   test("by size keeps what was promised, however the bytes are spread", async () => {
     await using rig = new FolderJournal({ fileRowsMax: 300 });
     await rig.open();
