@@ -104,9 +104,9 @@ export async function resetGroup({ options, positionals, terminal }: Invocation)
   await print({ options, terminal }, json, tableLines([["partition", "old", "new"], ...rows]));
   const done = `Consumers of ${name} resume at the new offsets; an app or SQL query keeps its own, and a connector is moved by: rivulet connect offsets`;
   if (options.json) return 0;
+  terminal.say(dryRun ? "Nothing was changed" : done);
   if (items.every(({ old }) => old === null))
     terminal.say(`${name} had no offsets there: is that its name? See: rivulet groups list`);
-  terminal.say(dryRun ? "Nothing was changed" : done);
   return 0;
 }
 

@@ -389,8 +389,9 @@ describe("groups", () => {
     expect(described.out).toMatch(new RegExp(`${topic}-0 +2 +3 +1`));
     const reset = `groups reset ${group} --topic ${topic} --to`;
     expect((await run(`${reset} -1 --dry-run`)).out).toMatch(new RegExp(`${topic}-0 +2 +1\n`));
-    expect((await run(`${reset} latest`)).err).toStartWith("Consumers of");
-    expect((await run(`groups reset mistyped --topic ${topic} --to 0`)).err).toStartWith(
+    const moved = await run(`${reset} latest`);
+    expect([moved.code, moved.err.includes("had no offsets")]).toEqual([0, false]);
+    expect((await run(`groups reset mistyped --topic ${topic} --to 0`)).err).toContain(
       "mistyped had no offsets there: is that its name?",
     );
     const { out } = await run(`groups describe ${group} --json`);
