@@ -6,6 +6,7 @@ import { signal } from "@preact/signals";
 import { invisible } from "./visible-text.ts";
 import { defaultEnvironment } from "../client/environment.ts";
 import { keyForWrite } from "../client/placement.ts";
+import { climbingFault } from "../contract/climbing-path.ts";
 import { clientHeaders } from "../contract/names.ts";
 import { reasonsIn } from "../contract/schema-text.ts";
 import { prefix } from "./prefix.ts";
@@ -64,6 +65,14 @@ export async function send<T>(
   { method, path, body, bearer }: ApiRequest,
   signal?: AbortSignal,
 ): Promise<T> {
+  const unsafe = climbingFault(method, path);
+  if (unsafe !== null)
+    throw new Problem({
+      code: "invalid_request",
+      detail: unsafe,
+      retryable: false,
+      sideEffects: "none",
+    });
   const timeout = AbortSignal.timeout(timeoutMs);
   const init: RequestInit = { method, cache: "no-store" };
   init.signal = signal === undefined ? timeout : AbortSignal.any([signal, timeout]);

@@ -6,6 +6,7 @@
 import { isUntrusted, neverConnected, reasonOf } from "../../edge/client/attempt.ts";
 import { connect, RivuletError, type Client as Nodes } from "../../edge/client/client.ts";
 import { defaultEnvironment, type Fetch } from "../../edge/client/environment.ts";
+import { climbingFault } from "../../edge/contract/climbing-path.ts";
 import { Fault } from "../errors.ts";
 import type { Options } from "../options/table.ts";
 import { systemWorld, within, type World } from "../world.ts";
@@ -88,8 +89,10 @@ export class Client {
     }
   }
 
-  /** The answer as it comes, its body unread. Throws Failure only when there is no answer. */
+  /** The answer as it comes, its body unread. Throws Failure only when it is not sent, or there is no answer. */
   async send(path: string, { method = "GET", signal, body, ...ask }: Ask = {}): Promise<Response> {
+    const unsafe = climbingFault(method, path);
+    if (unsafe !== null) throw new Failure(unsafe);
     const headers: Record<string, string> = { accept: "application/json", ...ask.headers };
     if (body !== undefined) headers["content-type"] = "application/json";
     const text = body === undefined || typeof body === "string" ? body : JSON.stringify(body);

@@ -214,6 +214,16 @@ test.each([
   expect(code).toBe(2);
 });
 
+test.each([
+  ["x/../../topics/orders", true],
+  ["../topics/orders", true],
+  ["x/..", true],
+  ["x../..y/...", false],
+])("the group %s could steer a proxy, and is not deleted: %p", async (name, isRefused) => {
+  const { err } = await runLine(`groups delete ${name} --url http://127.0.0.1:1`);
+  expect(err).toContain(isRefused ? "a proxy could follow the .." : "No answer from");
+});
+
 test("the name of a group cannot steer the terminal", async () => {
   await using broker = await startBroker();
   await broker.send("orders", { value: "paid" });

@@ -1,7 +1,7 @@
 // The console's requests, against a made-up node.
 
 import { expect, spyOn, test } from "bun:test";
-import { curlOf, send } from "../../edge/console/request.ts";
+import { curlOf, send, v1 } from "../../edge/console/request.ts";
 import { partitionForKey } from "../../src/bytes/murmur2.ts";
 
 const node = async (_: string, { method, headers }: RequestInit) => {
@@ -18,4 +18,12 @@ test("a write's key places a keyless record on a partition that is online", asyn
 
 test("the command for a POST without a body is no GET", () => {
   expect(curlOf({ method: "POST", path: "/pause" }, "")).toBe("curl '/pause' -X POST");
+});
+
+test("nothing is changed by a name that a proxy could resolve to another place", async () => {
+  using asked = spyOn(globalThis, "fetch").mockImplementation(node as typeof fetch);
+  const path = v1(["groups", "x/../../topics/orders"]);
+  expect(await send({ method: "DELETE", path }).catch(String)).toContain("a proxy could follow");
+  expect(asked).not.toHaveBeenCalled();
+  expect(await send<object>({ method: "GET", path })).toEqual({});
 });
