@@ -16,6 +16,12 @@ const lookMs = 25;
 /** On a busy machine an app took more than 5 s to start. */
 const timeoutMsDefault = 15_000;
 
+interface Group {
+  readonly state: string;
+  readonly partitions: readonly unknown[];
+  readonly lag: number;
+}
+
 export abstract class TestClient {
   /** "http://127.0.0.1:20123" */
   abstract get url(): string;
@@ -69,16 +75,11 @@ export abstract class TestClient {
   /** Records of its topics that a consumer group has yet to deal with, whatever its members are; null: there is no such
    *  group. */
   async lagOf(group: string): Promise<number | null> {
-    const response = await this.fetch(`/v1/groups/${encodeURIComponent(group)}`);
-    const answer = (await response.json()) as { readonly lag?: number; readonly detail?: string };
-    if (response.status === 404) return null;
-    if (answer.lag === undefined)
-      throw new Error(`Cannot tell the lag of ${group}: ${answer.detail}`);
-    return answer.lag;
+    return (await this.#describe(group))?.lag ?? null;
   }
 
-  /** Waits until a consumer group is there and has at most `lag` records left. Rejects after timeoutMs (15 s) and says how many
-   *  there were. */
+  /** Waits until a consumer group has its partitions, and at most `lag` records left in them. Rejects after timeoutMs (15 s) and
+   *  says how many there were. */
   async waitForLag(
     group: string,
     lag = 0,
@@ -86,18 +87,32 @@ export abstract class TestClient {
   ): Promise<void> {
     const until = realTime.monotonic() + timeoutMs;
     for (;;) {
-      const found = await this.lagOf(group);
-      if (found !== null && found <= lag) return;
-      if (realTime.monotonic() >= until) {
-        const what = found === null ? "there is no such group" : `it has ${found}`;
-        throw new Error(`Waited ${timeoutMs} ms for ${group} to have ${lag} records left: ${what}`);
-      }
+      const why = whyBehind(await this.#describe(group), lag);
+      if (why === null) return;
+      if (realTime.monotonic() >= until)
+        throw new Error(`Waited ${timeoutMs} ms for ${group} to have ${lag} records left: ${why}`);
       await sleep(realTime, lookMs);
     }
+  }
+
+  async #describe(group: string): Promise<Group | null> {
+    const response = await this.fetch(`/v1/groups/${encodeURIComponent(group)}`);
+    const answer = (await response.json()) as Group & { readonly detail?: string };
+    if (response.status === 404) return null;
+    if (!response.ok) throw new Error(`Cannot tell the lag of ${group}: ${answer.detail}`);
+    return answer;
   }
 
   /** Anew each time: a test wants to hear of each failure, and what each node knows by itself. */
   #connect(): Client {
     return connect(this.url, { fetch: fetchFrom, retryMsMax: 0 });
   }
+}
+
+/** null: it is not. A lag counts only partitions that are assigned or have an offset, so it is 0 while the first member joins. */
+function whyBehind(group: Group | null, lagMax: number): string | null {
+  if (group === null) return "there is no such group";
+  if (group.lag > lagMax) return `it has ${group.lag}`;
+  if (group.state.endsWith("Rebalance")) return "it rebalances";
+  return group.partitions.length === 0 ? "it has no partition" : null;
 }

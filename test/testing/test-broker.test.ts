@@ -4,8 +4,10 @@ import { describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Kafka, logLevel } from "kafkajs";
 import { startBroker, startCluster } from "../../src/testing/index.ts";
 import { sparePort } from "../../src/testing/spare-port.ts";
+import { TestClient } from "../../src/testing/test-client.ts";
 import { ownTmpdir } from "./own-tmpdir.ts";
 
 for (const storage of ["memory", "disk"] as const) {
@@ -50,6 +52,35 @@ test("waitFor() waits for a topic that is not there yet", async () => {
   const waiting = broker.waitFor("late", (records) => records.some(({ value }) => value === "now"));
   await broker.send("late", [{ value: "then" }, { value: "now" }]);
   expect((await waiting).map(({ value }) => value)).toEqual(["then", "now"]);
+});
+
+test("waitForLag() waits for a consumer of Kafka's that is still joining", async () => {
+  await using broker = await startBroker();
+  await broker.send("orders", [{ value: "a" }, { value: "b" }]);
+  const kafka = new Kafka({ brokers: [broker.kafka], logLevel: logLevel.NOTHING });
+  const consumer = kafka.consumer({ groupId: "billing", maxWaitTimeInMs: 50 });
+  await consumer.subscribe({ topic: "orders", fromBeginning: true });
+  let billed = 0;
+  const running = consumer.run({ eachMessage: () => Promise.resolve(void (billed += 1)) });
+  await broker.waitForLag("billing");
+  const billedThen = billed;
+  await running;
+  await consumer.disconnect();
+  expect(billedThen).toBe(2);
+});
+
+test.each([
+  ["Empty", [], "it has no partition"],
+  ["Stable", [], "it has no partition"],
+  ["PreparingRebalance", [{}], "it rebalances"],
+  ["CompletingRebalance", [{}], "it rebalances"],
+])("waitForLag() believes no lag of a group that is %s with %j", async (state, partitions, why) => {
+  const client = new (class extends TestClient {
+    readonly url = "";
+    override fetch = () => Promise.resolve(Response.json({ state, partitions, lag: 0 }));
+  })();
+  const failure = await client.waitForLag("g", 0, { timeoutMs: 0 }).catch(String);
+  expect(failure).toBe(`Error: Waited 0 ms for g to have 0 records left: ${why}`);
 });
 
 test("waitFor() says what was there when it gives up", async () => {
