@@ -261,7 +261,8 @@ class RecordsParser {
     if (this.#errors.length === 0)
       return { ok: true, records: this.#records, members: this.#members };
     const count = `${this.#errors.length}${this.#errors.length === errorsMax ? " or more" : ""}`;
-    const detail = `Cannot write records: ${count} fault(s), the first: ${this.#errors[0].detail}`;
+    const several = this.#errors.length === 1 ? "" : `${count} faults, the first: `;
+    const detail = `Cannot write records: ${several}${this.#errors[0].detail}`;
     return invalidRecords(
       this.#seen || this.#isCommit ? detail : `${detail}. ${ownJson}`,
       this.#errors,

@@ -234,3 +234,13 @@ test.each([
   const line = `{"value":"a","headers":[["a",{"base64":${base64}}]]}`;
   expect(parseRecord(line, 1_000).ok).toBe(ok);
 });
+
+test.each([
+  [1, /^Cannot write records: valueBase64 /],
+  [2, /^Cannot write records: 2 faults, the first: valueBase64 /],
+  [101, /^Cannot write records: 100 or more faults, the first: valueBase64 /],
+])("a refusal counts the faults if there are several: %d", (count, detail) => {
+  const records = Array.from({ length: count }, () => ({ valueBase64: "!" }));
+  const parsed = parse(JSON.stringify({ records }));
+  expect(parsed.ok || parsed.detail).toMatch(detail);
+});
