@@ -372,7 +372,7 @@ function soleVoterWarning(state: ClusterState): readonly string[] {
   if (count === 0) return [];
   const named = count === 1 ? first : `${count} partitions, the first is ${first}`;
   return [
-    `one disk alone acknowledges the writes of ${named}. The other replicas vote when they all have caught up: start the nodes that are down, or give them up (rivulet cluster remove NODE)`,
+    `one disk alone acknowledges the writes of ${named}. The other replicas vote when they all have caught up. If a node is down, start it or give it up (rivulet cluster remove NODE)`,
   ];
 }
 
