@@ -80,8 +80,11 @@ export class RoleKeeper {
       membership.begin(log.lastIndex);
     }
     this.enter(node);
+    const isDeposed = before.leader && (!leader || before.term !== at);
+    // First: who hears of the role asks whether it is ready, and hears nothing more while the node is cut off.
+    if (isDeposed) this.#isReady = false;
     machine.onRole(this.#role);
-    if (before.leader && (!leader || before.term !== at)) this.#deposed();
+    if (isDeposed) this.#deposed();
     membership.ledBy(leaderId);
     if (leaderId !== 0 && leaderId !== context.nodeId) waiters.ledBy(leaderId);
   }
@@ -137,7 +140,6 @@ export class RoleKeeper {
     const { context, log, logId, machine, membership } = this.#parts;
     const refusal = deposed(logId);
     context.counters.leadershipsLost += 1;
-    this.#isReady = false;
     log.starts.lost(refusal);
     membership.lost(refusal);
     machine.onLost(this.#undecided(), refusal);

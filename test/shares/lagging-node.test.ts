@@ -3,6 +3,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { verbs } from "../../src/broker/partition-verbs.ts";
 import { Sessions } from "../../src/broker/sessions.ts";
+import { idsOf } from "../../src/cluster/layout.ts";
 import { refuse } from "../../src/errors.ts";
 import { sleep } from "../../src/world.ts";
 import { must } from "../broker/harness.ts";
@@ -74,4 +75,17 @@ test("a coordinator that may be deposed does not say that there was nothing to d
   expect(await remove()).toMatchObject({ ok: true });
   for (const node of [1, 2, 3]) cluster.network.cut(node, (node % 3) + 1);
   expect(await remove()).toMatchObject({ ok: false });
+}, 60_000);
+
+test("a lease that waits at a node without a replica outlives a leader that loses its followers", async () => {
+  const queue = await Queue.of({ nodes: 4 });
+  const { cluster } = queue;
+  const nodes = idsOf(cluster.node(1).broker.controller.state.topic(topic)!.assignments[0]);
+  const stranger = cluster.nodes.find(({ nodeId }) => !nodes.includes(nodeId))!;
+  const leasing = queue.asking({ waitMs: 60_000 }, stranger.broker);
+  await queue.pass(8_000);
+  cluster.network.isolate(cluster.leaderOf(topic)!.nodeId, nodes);
+  await queue.pass(6_000);
+  must(await cluster.until(send(cluster.leaderOf(topic)!.broker, ["a"])));
+  expect(must(await cluster.until(leasing, 60_000)).records).toHaveLength(1);
 }, 60_000);

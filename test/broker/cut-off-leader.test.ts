@@ -1,0 +1,32 @@
+// A leader loses its followers, and a node without a replica still reaches it.
+
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { BrokerCluster } from "./broker-cluster.ts";
+import { must } from "./harness.ts";
+import { at, fetchOf } from "./requests.ts";
+
+setDefaultTimeout(30_000);
+
+/** Node 1 leads "t", which has one record, and node 4 knows that. */
+async function started(): Promise<BrokerCluster> {
+  const cluster = await BrokerCluster.of(4);
+  must(await cluster.until(cluster.broker(4).topics.create({ name: "t", replicas: [[1, 2, 3]] })));
+  must(await cluster.until(cluster.append(4, "t", ["a"])));
+  await cluster.world.run(3_000);
+  return cluster;
+}
+
+test("a reader that waits there hears of the successor's first write", async () => {
+  const cluster = await started();
+  const { world, network } = cluster;
+  const request = { ...fetchOf("t", at(0, 1)), maxWaitMs: 30_000 };
+  const fetching = cluster.broker(4).records.fetch(request);
+  await world.run(1_000);
+  network.isolate(1, [2, 3]);
+  await world.run(4_000);
+  must(await cluster.until(cluster.append(2, "t", ["b"])));
+  const began = world.monotonic();
+  const fetched = await cluster.until(fetching);
+  expect(fetched).toMatchObject({ partitions: [{ batches: [expect.anything()] }] });
+  expect(world.monotonic() - began).toBeLessThan(1_000);
+});
