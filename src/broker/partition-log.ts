@@ -41,7 +41,7 @@ import { LeaderFinder } from "./leader-finder.ts";
 import { askLeader, hasAdvanced, isOlder, isPassedOver } from "./log-bounds.ts";
 import type { LogParts } from "./log-parts.ts";
 import { hereMs, OrderedAppends, type LogAppend } from "./ordered-appends.ts";
-import { confirmCall, leaderIn, verbs, type Verb } from "./partition-verbs.ts";
+import { confirmCall, leaderIn, reads, verbs, type Verb } from "./partition-verbs.ts";
 import { Neighbour } from "./regions/neighbour.ts";
 import { unknownLog } from "./unknown-names.ts";
 
@@ -49,8 +49,6 @@ import { unknownLog } from "./unknown-names.ts";
 const requestMs = 10_000;
 /** How long a local read may ask whether its offset lies within the leader's log, ms. */
 const lookMs = 1_000;
-
-const reads: ReadonlySet<object> = new Set([verbs.bounds, verbs.fetch, verbs.findRecord]);
 
 type Bounds = PartitionBounds | Refusal;
 /** What another node has read comes with the bounds there. */

@@ -298,6 +298,8 @@ export const verbs = {
   }),
 } as const;
 
+export const reads: ReadonlySet<object> = new Set([verbs.bounds, verbs.fetch, verbs.findRecord]);
+
 /** Then clients have given up, and a disk that hangs would have every retry held, ms. */
 const soleElectionMs = 30_000;
 /** librdkafka repeats an OffsetFetch at no other code. */

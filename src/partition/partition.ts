@@ -85,7 +85,7 @@ export interface PartitionOptions {
 }
 
 /** How long a read waits for a majority's word that this node leads, ms. */
-const barrierMs = 10_000;
+export const barrierMs = 10_000;
 /** Kafka's default of replica.lag.time.max.ms. */
 const lagMsDefault = 30_000;
 

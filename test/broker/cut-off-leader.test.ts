@@ -30,3 +30,25 @@ test("a reader that waits there hears of the successor's first write", async () 
   expect(fetched).toMatchObject({ partitions: [{ batches: [expect.anything()] }] });
   expect(world.monotonic() - began).toBeLessThan(1_000);
 });
+
+test("a linearizable read goes on at the successor", async () => {
+  const cluster = await started();
+  cluster.network.isolate(1, [2, 3]);
+  const began = cluster.world.monotonic();
+  expect(await cluster.until(cluster.read(4, "t", { consistency: "linearizable" }))).toEqual(["a"]);
+  expect(cluster.world.monotonic() - began).toBeLessThan(4_000);
+});
+
+test("a local read, whose age is told as 0, takes no word of a leader that nobody hears", async () => {
+  const cluster = await started();
+  cluster.network.isolate(1, [2, 3]);
+  await cluster.eventually("a successor", () => cluster.leaderOf("t")?.nodeId !== 1);
+  must(await cluster.until(cluster.append(cluster.leaderOf("t")!.nodeId, "t", ["b"])));
+  // So it is after a pause too, however long.
+  expect(cluster.broker(1).cluster.leaderIdOf("t", 0)).toBe(1);
+  const local = { consistency: "local" } as const;
+  const latest = [{ topic: "t", partition: 0, at: "latest" as const }];
+  const ends = cluster.broker(4).records.listOffsets(latest, local);
+  const told = await cluster.until(Promise.all([cluster.read(4, "t", local), ends]));
+  expect(told).toMatchObject([["a", "b"], [{ offset: 2 }]]);
+});

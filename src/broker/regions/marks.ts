@@ -97,6 +97,11 @@ export class Marks {
     return Math.ceil(now - oldest);
   }
 
+  /** It leads, and can have missed no election but one of the last second. Cost: O(peers). */
+  isSurelyLed(replica: Replica): boolean {
+    return vouches(replica, this.#steadyNodes());
+  }
+
   /** Of this node's replica of the controller's log. */
   metadataAgeMs(): number {
     this.#wantsMetadata = true;
