@@ -135,7 +135,7 @@ export class Cluster {
     this.#upgrade = new Upgrade(this, this.#stream("upgrade"));
     for (let i = 0; i < this.scenario.nodes; i += 1) this.#addNode();
     this.#addGroups();
-    this.#consumers = members === undefined ? null : this.#addConsumers(members);
+    this.#consumers = members === undefined ? null : this.#addConsumers(members, options);
     this.#table = options.compacted === true ? this.#addTable() : null;
     tellViolations((error) => this.#fail(error));
     this.time.afterStep = () => this.#check();
@@ -289,11 +289,15 @@ export class Cluster {
     }
   }
 
-  #addConsumers(members: number): Consumers {
+  #addConsumers(members: number, { regions }: ClusterOptions): Consumers {
     const { time, nodes } = this;
+    // A round of commit and heartbeat must fit into a session.
+    const slowness = regions === true ? 5 : 1;
     const consumers = new Consumers({
       time,
       nodes,
+      sessionMs: 600 * slowness,
+      patienceMs: 2_000 * slowness,
       stream: (concern) => this.#stream(concern),
       trace: (line) => this.trace(line),
       fail: (error) => this.#fail(error),

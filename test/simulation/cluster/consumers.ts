@@ -8,7 +8,7 @@ import { Coordinator } from "../../../src/coordinator/coordinator.ts";
 import { groupMachine } from "../../../src/groups/machine.ts";
 import { TrialTopics } from "../../groups/club.ts";
 import { GroupLedger } from "./group-ledger.ts";
-import { Member, sessionMs, type MemberParts } from "./member.ts";
+import { Member, type MemberParts } from "./member.ts";
 import type { Group } from "./node.ts";
 import type { Stream } from "../../world/random.ts";
 
@@ -42,8 +42,8 @@ export class Consumers {
       machine: groupMachine({
         topics: this.#topics,
         settings: {
-          sessionTimeoutMsMin: sessionMs,
-          consumerSessionTimeoutMs: sessionMs,
+          sessionTimeoutMsMin: this.#parts.sessionMs,
+          consumerSessionTimeoutMs: this.#parts.sessionMs,
           initialRebalanceDelayMs: 50,
           assignmentIntervalMs: 100,
         },

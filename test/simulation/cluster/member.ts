@@ -19,12 +19,12 @@ export interface MemberParts {
   readonly logId: string;
   readonly topic: { readonly topic: string; readonly topicId: string };
   readonly ledger: GroupLedger;
+  /** How long a member lives without a heartbeat, and waits for an answer, ms. */
+  readonly sessionMs: number;
+  readonly patienceMs: number;
   readonly trace: (line: string) => void;
 }
 
-/** How long a member lives without a heartbeat, ms. */
-export const sessionMs = 600;
-const patienceMs = 2_000;
 const client = { clientId: "sim", clientHost: "/sim" };
 const text = new TextEncoder();
 const bytes = new TextDecoder();
@@ -105,8 +105,8 @@ export class Member {
       instanceId: null,
       protocolType: "consumer",
       protocols: [{ name: "any", metadata: text.encode(this.#id) }],
-      sessionTimeoutMs: sessionMs,
-      rebalanceTimeoutMs: sessionMs,
+      sessionTimeoutMs: this.#parts.sessionMs,
+      rebalanceTimeoutMs: this.#parts.sessionMs,
       reason: null,
       mustKnowId: false,
       maySkipAssignment: false,
@@ -146,7 +146,7 @@ export class Member {
       const told = await this.#ask("consumerHeartbeat", {
         ...usual,
         memberEpoch,
-        rebalanceTimeoutMs: sessionMs,
+        rebalanceTimeoutMs: this.#parts.sessionMs,
         topics: [topic],
         assignor: null,
         owned: memberEpoch === 0 ? [] : [{ topicId, partitions: [...at.keys()] }],
@@ -201,7 +201,7 @@ export class Member {
   /** Reads for a while, unless something else comes to its mind. */
   async #live(leave: () => Promise<unknown>): Promise<Next> {
     const { random, time } = this.#parts;
-    await this.#rest(sessionMs / 4);
+    await this.#rest(this.#parts.sessionMs / 4);
     if (this.#isStopped) return "is unknown";
     if (this.#isCalm) return "goes on";
     const whim = random.below(60);
@@ -212,7 +212,7 @@ export class Member {
       return "is unknown";
     }
     // It wakes up, and believes that all is as it was.
-    if (whim === 2) await time.sleep(sessionMs * 3);
+    if (whim === 2) await time.sleep(this.#parts.sessionMs * 3);
     return "goes on";
   }
 
@@ -262,7 +262,7 @@ export class Member {
       changesNothing: false,
     };
     const { promise: late, resolve } = Promise.withResolvers<null>();
-    const timer = time.after(patienceMs, () => resolve(null));
+    const timer = time.after(this.#parts.patienceMs, () => resolve(null));
     const ask = () =>
       partition == null ? null : node!.alive(verbs.coordinate.run(partition, question));
     const answering = ask();
@@ -279,7 +279,7 @@ export class Member {
     if (answer !== null && !isElsewhere) return answer;
     this.#asked += 1;
     // Who looks for a coordinator has one elected.
-    void partition?.replica.leader(patienceMs).catch(() => undefined);
+    void partition?.replica.leader(this.#parts.patienceMs).catch(() => undefined);
     return null;
   }
 }
