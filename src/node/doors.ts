@@ -1,5 +1,6 @@
 // The last step of a start: the HTTP door and the Kafka door, each on its port.
 
+import { resolve } from "node:path";
 import type { Served } from "../../edge/serve.ts";
 import type { Door } from "../../edge/server/door.ts";
 import type { DoorTls } from "../../edge/server/joining.ts";
@@ -179,7 +180,7 @@ async function openKafka(
 ): Promise<KafkaPort | null> {
   if (kafka === null) return null;
   const { openKafkaPort } = await import("./kafka-port.ts");
-  const logDir = opened.dir ?? "memory";
+  const logDir = opened.dir === null ? "memory" : resolve(opened.dir);
   const given = { broker, security, slabs, world, log, httpUrl: served.url, settings, logDir };
   const port = await openKafkaPort(kafka, { ...given, tls, deferDear: door.precedence.defer });
   if (opened.dir !== null) rememberPort(opened.dir, kafka, port.port);

@@ -2,13 +2,14 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { serve } from "../../edge/serve.ts";
 import { kafkaPortTaken } from "../../src/cli/kafka-options.ts";
 import { Fault } from "../../src/errors.ts";
 import { createMemoryStore } from "../../src/journal/memory-store.ts";
 import { sparePort } from "../../src/testing/spare-port.ts";
 import { startNode } from "../../src/node/node.ts";
+import { WireClient } from "../kafka/wire-client.ts";
 
 const inMemory = () => ({
   storage: { memory: createMemoryStore() },
@@ -96,3 +97,15 @@ test("a member whose Kafka port is taken during its start tells the cluster the 
   expect(node.kafka).not.toBe(`${host}:${usual}`);
   expect(told).toEqual([node.kafka]);
 }, 30_000);
+
+test("DescribeLogDirs tells the data folder by its absolute path", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "rivulet-port-"));
+  const kafka = { listen: { host: "127.0.0.1", port: 0 }, advertise: null, isMovable: false };
+  const node = await startNode({ ...inMemory(), storage: { dir: relative(".", dir) }, kafka });
+  if ("heldBy" in node) throw new Error("The folder is held");
+  await using client = await WireClient.connect(node.kafka!);
+  const answer = await client.ask({ name: "DescribeLogDirs", version: 4, body: { topics: [] } });
+  await node.stop({ graceMs: 0 });
+  rmSync(dir, { recursive: true });
+  expect(answer).toMatchObject({ results: [{ logDir: dir }] });
+});
