@@ -78,7 +78,7 @@ export class Mirrors {
         "invalid_regular_expression",
         `Cannot use the pattern of topics ${wish.topics}: no name has a comma. Part several by |, as in orders.*|payments`,
       );
-    const mirror = await this.#probe(wish, null);
+    const mirror = await this.#probe(wish, null).catch(refuseSource);
     if (mirror.clusterId === clusterIdOf(this.#parts))
       throw new Fault("invalid_request", `Cannot mirror ${wish.from.urls[0]}: it is this cluster`);
     await changeRows(this.#parts, [mirrorTable.replace(mirror.name, null, mirror)]);
@@ -303,6 +303,12 @@ async function checkReads(remote: Remote, topics: string, needed: readonly strin
   const hidden = needed.find((name) => !told.has(name));
   if (hidden !== undefined)
     throw new Fault("topic_authorization_failed", `Its key may not read ${hidden}`);
+}
+
+function refuseSource(thrown: unknown): never {
+  if (!(thrown instanceof Fault) || thrown.code !== "mirror_source_failed") throw thrown;
+  const detail = `Cannot ask the source (see --from, --from-token-file, --from-ca). ${thrown.message}`;
+  throw new Fault(thrown.code, detail);
 }
 
 function refuseLink(thrown: unknown): never {

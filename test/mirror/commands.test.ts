@@ -45,7 +45,9 @@ test("a topic is mirrored, switched and promoted back, and no key is shown", asy
   const [ofA, ofB] = [await mirrorKey(a), await mirrorKey(b)];
   for (const topic of ["orders", "orders.secret"]) await run(a, `produce ${topic}`, "one\n");
   const create = "mirror create dr --topics orders.* --from";
-  expect(await run(b, `${create} ${a.url}`)).toContain("authentication_failed");
+  expect(await run(b, `${create} ${a.url}`)).toMatch(
+    /--from-token-file, --from-ca.*authentication_failed/,
+  );
   const listing = (topics: string) => run(b, `mirror create dr --topics ${topics} --from ${a.url}`);
   expect(await listing("a.*,b")).toContain("Part several by |");
   expect(await listing("a{1,2}[^,]")).toContain("authentication_failed");
