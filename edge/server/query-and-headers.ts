@@ -91,7 +91,13 @@ function fieldOf(declared: Fields, name: string): Field | undefined {
   return Object.hasOwn(declared, name) ? declared[name] : undefined;
 }
 
+const partitionHeaders = /^rivulet-(fence|expected-offset|producer-(id|epoch|sequence))$/;
+
 function unknownHeader(name: string, declared: Fields): Outcome {
+  if (partitionHeaders.test(name))
+    return bad(
+      `${name} is for POST /v1/topics/{topic}/partitions/{partition}/records; this route does not take it`,
+    );
   const known = [...Object.keys(declared), ...Object.keys(commonHeaders)];
   return bad(unknownName("header", name, known));
 }

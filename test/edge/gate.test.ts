@@ -317,6 +317,7 @@ describe("names that are not known", () => {
     ["GET /v1/topics?limit=%zz", {}, "percent-encoded"],
     ["GET /v1/topics", { "rivulet-sesion": "a" }, 'did you mean "rivulet-session"?'],
     ["GET /v1/topics", { "rivulet-fence": "a" }, "rivulet-fence"],
+    ["POST /v1/topics/t/records", { "rivulet-fence": "a" }, "/partitions/{partition}/records"],
     ["GET /v1/topics", { "rivulet-consistency": "strong" }, "must be one of local"],
     ["GET /v1/topics", { "idempotency-key": "a" }, "Idempotency-Key"],
     ["GET /v1/topics/t/records?acks=1", {}, "acks"],
