@@ -4,7 +4,7 @@ import { expect, test } from "bun:test";
 import { startProvider } from "../../security/provider.ts";
 import { startSecureNode } from "../../security/secure-node.ts";
 import { startShop } from "../../security/shop.ts";
-import { visit, type Visit } from "./visit.ts";
+import { phone, visit, type Visit } from "./visit.ts";
 
 const read = "GET /v1/topics/orders/records";
 
@@ -158,4 +158,14 @@ test.each([
   await admin.sees(".notice", "added");
   const token = await shop.tokenOf("ann", { may: [{ do: "read", topic: "orders" }] });
   expect(await shop.status(token, read)).toBe(403);
+});
+
+test("access: a phone shows that a key has expired", async () => {
+  await using shop = await startShop();
+  await shop.send(shop.admin, "POST /v1/api-keys", { principal: "User:gone", ttlMs: 1 });
+  await using admin = await visit(shop, "access/keys?find=gone");
+  await admin.page.setViewportSize(phone);
+  await logIn(admin, shop.admin);
+  await admin.sees("tbody", "gone");
+  expect(await admin.page.getByText("expired").isVisible()).toBe(true);
 });

@@ -24,20 +24,20 @@ export const ApiKeys = () => (
     keyOf={({ id }) => id}
     columns={[
       { title: "User", class: "name", cell: ({ principal }) => userName(principal) },
-      { title: "Id", cell: ({ id }) => <code>{id}</code> },
+      {
+        title: "Id",
+        cell: ({ id, expiresAt: at }) => (
+          <>
+            <code>{id}</code> {at !== null && at < Date.now() && <span class="warn">expired</span>}
+          </>
+        ),
+      },
       { title: "Description", class: "wide", cell: ({ description }) => description },
       { title: "Created", class: "wide", cell: ({ createdAt }) => minuteOf(createdAt) },
       {
         title: "Expires",
         class: "wide",
-        cell: ({ expiresAt: at }) =>
-          at === null ? (
-            <i>never</i>
-          ) : at < Date.now() ? (
-            <span class="warn">expired</span>
-          ) : (
-            minuteOf(at)
-          ),
+        cell: ({ expiresAt: at }) => (at === null ? <i>never</i> : minuteOf(at)),
       },
     ]}
     add={["New key", <AddKey />]}
