@@ -75,7 +75,7 @@ export class Child {
     this.#runs.set(number, run);
     void run.ended.then(() => this.#runs.delete(number));
     this.#idleBeats = 0;
-    send({ type: "start", setup, aheadMs: this.#aheadMs() });
+    send({ type: "start", setup, time: this.#time() });
     return run;
   }
 
@@ -96,13 +96,14 @@ export class Child {
     this.kill("held a Worker that could not be ended");
   }
 
-  /** In whole seconds: two readings of one clock may differ too. */
-  #aheadMs(): number {
-    return Math.round((this.#world.now() - systemWorld.now()) / 1_000) * 1_000;
+  /** null: it is the machine's. Two readings of one clock may differ too. */
+  #time(): number | null {
+    const time = this.#world.now();
+    return Math.abs(time - systemWorld.now()) < 1_000 ? null : time;
   }
 
   #look(): void {
-    for (const run of this.#runs.values()) run.tellTime(this.#aheadMs());
+    for (const run of this.#runs.values()) run.tellTime(this.#time());
     this.#idleBeats = this.#runs.size === 0 ? this.#idleBeats + 1 : 0;
     if (this.#idleBeats > idleBeatsMax) this.kill("was idle");
     else if (++this.#silentBeats > silentBeatsMax) this.kill("was silent for 30 s");
@@ -140,8 +141,8 @@ export class Run {
     return this.#ended.promise;
   }
 
-  tellTime(aheadMs: number): void {
-    this.#send({ type: "time", aheadMs });
+  tellTime(time: number | null): void {
+    this.#send({ type: "time", time });
   }
 
   async stop(): Promise<void> {

@@ -31,9 +31,9 @@ export interface WorkerSetup {
 }
 
 export type ToWorker =
-  | { readonly type: "start"; readonly setup: WorkerSetup; readonly aheadMs: number }
-  /** At each beat: how far the node's time is ahead of its machine's clock. 0 unless that clock is wrong. */
-  | { readonly type: "time"; readonly aheadMs: number }
+  | { readonly type: "start"; readonly setup: WorkerSetup; readonly time: number | null }
+  /** At each beat: the node's time; null: it is that of the machine's clock. */
+  | { readonly type: "time"; readonly time: number | null }
   | { readonly type: "stop" }
   /** Asks for the next answer; the first of its id has the question. */
   | { readonly type: "next"; readonly id: number; readonly question?: unknown }

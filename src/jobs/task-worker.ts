@@ -10,6 +10,7 @@ import { fenceIdOf, ownerCheck, takeFence } from "./fence.ts";
 import { kinds } from "./kinds.ts";
 import { beatMs, messageCharsMax, traceOf } from "./messages.ts";
 import type { FromWorker, Step, ToWorker, WorkerSetup } from "./messages.ts";
+import { NodeTime } from "./node-time.ts";
 import type { Task, TaskContext } from "./task.ts";
 
 type Answerer = Parameters<Task["answer"]>[0];
@@ -18,9 +19,9 @@ const reportMs = 1_000;
 const lineCharsMax = 2_000;
 const linesPerBeatMax = 200;
 
-let aheadMs = 0;
+const nodeTime = new NodeTime(systemWorld);
 /** With the node's time: what a clock that is behind has stamped, retention deletes at once. */
-const world = withWallClock(systemWorld, () => systemWorld.now() + aheadMs);
+const world = withWallClock(systemWorld, () => nodeTime.now());
 const stopping = new AbortController();
 const answerer = Promise.withResolvers<Answerer>();
 const talks = new Map<number, { left: AbortController; answers?: AsyncIterator<unknown> }>();
@@ -33,12 +34,12 @@ const tell = (message: FromWorker): void => parentPort?.postMessage(message, [])
 parentPort?.on("message", (message: ToWorker) => {
   switch (message.type) {
     case "start":
-      aheadMs = message.aheadMs;
+      nodeTime.hear(message.time);
       return void run(message.setup)
         .then(() => "It has ended by itself", traceOf)
         .then((trace) => tell({ type: "ended", trace }));
     case "time":
-      return void (aheadMs = message.aheadMs);
+      return nodeTime.hear(message.time);
     case "stop":
       for (const id of talks.keys()) leave(id);
       return stopping.abort();

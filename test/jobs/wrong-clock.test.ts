@@ -1,9 +1,12 @@
 // A task goes by its node's time, which in a cluster need not be its machine's.
 
 import { expect, test } from "bun:test";
+import { NodeTime } from "../../src/jobs/node-time.ts";
 import { startCluster } from "../../src/testing/index.ts";
 import { eventually } from "../connect/rest.ts";
 import { orders, sqlAt } from "../sql/node-sql.ts";
+import { Stream } from "../world/random.ts";
+import { ProcessWorld, VirtualTime } from "../world/virtual-time.ts";
 
 const dayMs = 86_400_000;
 
@@ -36,3 +39,34 @@ test("a query that is running follows its node's time", async () => {
   };
   await eventually(nextTime, (time) => time > Date.now() + dayMs);
 }, 60_000);
+
+/** A task's time on a machine whose clock is so many days ahead. It has just heard the node's. */
+function onMachine(days: number) {
+  const time = new VirtualTime();
+  const node = new ProcessWorld(time, new Stream(1, "node"));
+  const clock = { offsetMs: days * dayMs, rate: 1 };
+  const task = new NodeTime(new ProcessWorld(time, new Stream(1, "task"), clock));
+  task.hear(node.now());
+  return { time, node, clock, task };
+}
+
+test.each([8, -8])(
+  "a task's time does not leap when a clock that is %d days off is set right",
+  (days) => {
+    const { time, node, clock, task } = onMachine(days);
+    const underWay = node.now();
+    clock.offsetMs = 0;
+    time.now += 500;
+    expect(task.now()).toBe(node.now());
+    task.hear(underWay);
+    expect(task.now()).toBe(node.now());
+    task.hear(null);
+    expect(task.now()).toBe(node.now());
+  },
+);
+
+test("a task follows its node's time back", () => {
+  const { node, task } = onMachine(8);
+  task.hear(node.now() - dayMs);
+  expect(task.now()).toBe(node.now() - dayMs);
+});
