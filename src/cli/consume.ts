@@ -19,6 +19,7 @@ import { errorOfProblem, isProblem } from "../../edge/client/errors.ts";
 import type { GroupView } from "../../edge/client/group-view.ts";
 import { queryOf } from "../../edge/client/query.ts";
 import { decoding, type ReadOptions } from "../../edge/client/reading.ts";
+import { climbingFault } from "../../edge/contract/climbing-path.ts";
 import { headerNames, mediaTypes } from "../../edge/contract/names.ts";
 import { parseIsoTime } from "../iso-time.ts";
 import { CursorWriter, readCursor } from "../records/cursor.ts";
@@ -403,6 +404,8 @@ async function followInGroup(client: Client, { call, printer, told }: Reading): 
     );
   if (from !== null && from !== "earliest" && from !== "latest")
     throw new WrongUsage("With --group, --from is where a new group begins: earliest or latest");
+  const unsafe = climbingFault("POST", `/v1/groups/${segment(group ?? "")}/poll`);
+  if (unsafe !== null) throw new Failure(unsafe);
   const endOf = untilEnd
     ? endsOf(
         call,

@@ -224,6 +224,11 @@ test.each([
   expect(err).toContain(isRefused ? "a proxy could follow the .." : "No answer from");
 });
 
+test("consume commits for no group whose name could steer a proxy", async () => {
+  const { err } = await runLine("consume orders --group x/../billing --url http://127.0.0.1:1");
+  expect(err).toContain("a proxy could follow the ..");
+});
+
 test("the name of a group cannot steer the terminal", async () => {
   await using broker = await startBroker();
   await broker.send("orders", { value: "paid" });
