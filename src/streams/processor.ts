@@ -106,7 +106,7 @@ function started<K, V, J, W>(
         throw new TypeError("Cannot schedule from a record: it would not be there after a restart");
       const intervalMs = Math.max(1, msOf(interval, "interval"));
       const passed = context.rows<number>(`every/${clock}/${intervalMs}/${schedules.length}`);
-      schedules.push({ clock, tick: ticker(intervalMs, passed, call) });
+      schedules.push({ clock, tick: ticker({ intervalMs, clock }, passed, call) });
     },
   });
   isMade = true;
@@ -124,17 +124,23 @@ function started<K, V, J, W>(
 
 /** `passed` holds how many intervals had passed at the last tick. */
 function ticker(
-  intervalMs: number,
+  { intervalMs, clock }: { readonly intervalMs: number; readonly clock: "stream" | "wall" },
   passed: Rows<number>,
   call: (now: number) => void,
 ): (now: number) => void {
   return (now) => {
     const [before, after] = [passed.get(""), Math.floor(now / intervalMs)];
-    if (before !== undefined && after <= before) return;
+    // By a clock that was wrong for a moment it would be silent until that time comes.
+    const beginsAnew =
+      before === undefined || (clock === "wall" && before * intervalMs - now > setBackMsMax);
+    if (!beginsAnew && after <= before) return;
     passed.set("", after);
-    if (before !== undefined) synchronous(call(now));
+    if (!beginsAnew) synchronous(call(now));
   };
 }
+
+/** How far the time of day may be behind the last tick, ms: the clock of a shard's next owner may differ. */
+const setBackMsMax = 3_600_000;
 
 function storeOn<K, V>(rows: Rows<[K, V]>, checkInStep: () => void): KeyValueStore<K, V> {
   const write = (key: K, entry: [K, V] | undefined): void => {

@@ -1,4 +1,6 @@
 import { describe, expect, expectTypeOf, test } from "bun:test";
+import { MemoryStore } from "../../src/dataflow/store/memory.ts";
+import { Topology } from "../../src/dataflow/topology.ts";
 import { app, average, count, drive, json, max, min, sum } from "../../src/streams/index.ts";
 import type { Driver, Stream, Table, Windowed } from "../../src/streams/index.ts";
 
@@ -268,6 +270,20 @@ describe("a processor", () => {
         ["NZ", 1],
       ],
     ]);
+  });
+
+  test("is called again after a clock that was days ahead, but not twice where two clocks differ a little", () => {
+    const { built, orders } = shop();
+    const minutes: number[] = [];
+    orders
+      .process(({ every }) => {
+        every("1 min", (time) => void minutes.push(time / 60_000), { clock: "wall" });
+        return () => {};
+      })
+      .to("out");
+    const topology = new Topology(built.graph, new MemoryStore(), {});
+    for (const minute of [0, 1, 10_000, 2, 3, 2, 3, 4]) topology.punctuate(minute * 60_000);
+    expect(minutes).toEqual([1, 10_000, 3, 4]);
   });
 });
 
