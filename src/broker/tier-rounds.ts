@@ -46,7 +46,7 @@ export function startRounds(
   const leadsController = () => controller.leads;
   const buckets = new Buckets({ ...parts, stores, clusterId, leadsController, onFault });
   const rounds = new TierRounds({ ...parts, buckets, onFault, objectBytes, blockBytes });
-  const reader = new TierReader(buckets, rounds.readFailed.bind(rounds));
+  const reader = new TierReader(parts.world, buckets, rounds.readFailed.bind(rounds));
   partitions.tier.read = reader.block.bind(reader);
   return rounds;
 }

@@ -1,11 +1,13 @@
 // Reads below a partition's local start: manifest -> index -> block, through one cache for the node.
 //
-// Promise: readers of the same block share one request; memory and requests under way are bounded; a failure is not cached.
+// Promise: readers of the same block share one request; memory and requests under way are bounded; a failure is not cached;
+// nobody waits for more than two timeouts of a bucket that is silent.
 // Left to others: checksums and timeouts (buckets.ts), cutting a block to what was asked for (partition/reader.ts).
 
 import { Fault } from "../errors.ts";
 import { Semaphore } from "../semaphore.ts";
 import { SizedCache } from "../sized-cache.ts";
+import type { World } from "../world.ts";
 import type { Buckets } from "./buckets.ts";
 import {
   isLost,
@@ -19,20 +21,25 @@ const cacheBytesMax = 32 * 1024 * 1024;
 /** What a cached piece costs beside its bytes. */
 const overheadBytes = 512;
 const requestsMax = 16;
-/** Under way or waiting. With more, a store that hangs would keep readers waiting for many timeouts. */
-const pendingMax = 4 * requestsMax;
+/** After so many failures in a row that each took so long, a bucket is not asked for that long: a fetch reads its partitions
+ *  one after the other, and would wait for each. Not after one, or a single object that hangs would hide all behind it. */
+const silence = { failures: 2, ms: 3_000 } as const;
 
 /** Hears of each request that has failed, and returns what its readers are told. */
 type Failed = (fault: Fault, logId: string, object: TierObject) => Fault;
 
 export class TierReader {
+  readonly #world: World;
   readonly #buckets: Buckets;
   readonly #failed: Failed;
   readonly #requests = new Semaphore(requestsMax);
   readonly #pending = new Map<string, Promise<Uint8Array>>();
   readonly #cache = new SizedCache<string, Uint8Array>({ count: Infinity, size: cacheBytesMax });
+  /** By region: its slow failures since its last success, and world.monotonic() at the last of them. */
+  readonly #silences = new Map<string, { readonly failures: number; readonly at: number }>();
 
-  constructor(buckets: Buckets, failed: Failed) {
+  constructor(world: World, buckets: Buckets, failed: Failed) {
+    this.#world = world;
     this.#buckets = buckets;
     this.#failed = failed;
   }
@@ -69,10 +76,21 @@ export class TierReader {
 
   /** Without a block: the index. */
   async #request(logId: string, object: TierObject, block?: IndexedBlock): Promise<Uint8Array> {
+    const { region } = object;
+    const began = this.#world.monotonic();
+    const silent = this.#silences.get(region);
+    if (silent && silent.failures >= silence.failures && began < silent.at + silence.ms)
+      throw new Fault("tier_unavailable", "Cannot read from the tier: the bucket does not answer");
     try {
-      if (block === undefined) return await this.#buckets.index(logId, object);
-      return await this.#buckets.block(logId, object, block);
+      const bytes = await (block === undefined
+        ? this.#buckets.index(logId, object)
+        : this.#buckets.block(logId, object, block));
+      this.#silences.delete(region);
+      return bytes;
     } catch (error) {
+      const at = this.#world.monotonic();
+      const failures = 1 + (this.#silences.get(region)?.failures ?? 0);
+      if (at - began >= silence.ms) this.#silences.set(region, { failures, at });
       throw error instanceof Fault ? this.#failed(error, logId, object) : error;
     }
   }
@@ -83,11 +101,6 @@ export class TierReader {
   }
 
   #load(key: string, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
-    if (this.#pending.size >= pendingMax)
-      throw new Fault(
-        "tier_unavailable",
-        `Cannot read from the tier: ${pendingMax} reads wait for it`,
-      );
     const loading = this.#requests.run(read).finally(() => this.#pending.delete(key));
     this.#pending.set(key, loading);
     return loading;

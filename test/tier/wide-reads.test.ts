@@ -1,0 +1,52 @@
+// Requests that read many tiered partitions, from a store that is well and from one that is silent.
+
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { batchOf } from "../broker/batches.ts";
+import { place, tiered, TieredSite } from "./tiered-site.ts";
+
+setDefaultTimeout(120_000);
+
+const unavailable = { code: "tier_unavailable" };
+
+/** The places of a topic with one record in each partition, which only the tier has. */
+function wideTopic(site: TieredSite, partitions: number) {
+  const { topics, records } = site.broker;
+  site.await(topics.create({ name: "wide", partitions, configs: tiered }));
+  const places = Array.from({ length: partitions }, (_, one) => ({
+    topic: "wide",
+    partition: one,
+  }));
+  const appends = places.map((one) => ({ ...one, batch: batchOf({ value: "v", timestamp: 1 }) }));
+  site.await(records.produce({ acks: "all", timeoutMs: 3_000, trusted: false, appends }));
+  const starts = places.map((one) => ({ ...one, at: "earliestLocal" as const }));
+  site.until("the disks are freed", () =>
+    site.await(records.listOffsets(starts))!.every((one) => one.ok && one.offset === 1),
+  );
+  return places;
+}
+
+test("a search in a hundred tiered partitions finds all, or fails with the store's first timeouts", () => {
+  using site = new TieredSite(1, 1);
+  const wanted = wideTopic(site, 100).map((one) => ({ ...one, at: { timestamp: 1 } }));
+  const search = () => site.await(site.broker.records.listOffsets(wanted));
+  site.eu.mode = "silent";
+  const began = site.time.now;
+  expect(search()).toMatchObject(wanted.map(() => unavailable));
+  expect(site.time.now - began).toBeLessThan(9_000);
+  site.eu.mode = "healthy";
+  site.run(4_000);
+  expect(search()).toMatchObject(wanted.map(() => ({ offset: 0 })));
+});
+
+test("a silent store holds up a fetch for two timeouts, however many of its partitions are tiered", () => {
+  using site = new TieredSite(1, 1, { "remote.storage.enable": "false" });
+  site.fill(1);
+  const places = wideTopic(site, 6);
+  const positions = [...places, place].map((one) => ({ ...one, offset: 0, maxBytes: 400 }));
+  site.eu.mode = "silent";
+  const began = site.time.now;
+  const how = { maxBytes: 400, minBytes: 1, maxWaitMs: 0 };
+  const fetched = site.await(site.broker.records.fetch({ positions, ...how }));
+  expect(site.time.now - began).toBeLessThan(9_000);
+  expect(fetched).toMatchObject({ partitions: [...places.map(() => unavailable), { ok: true }] });
+});
