@@ -68,7 +68,11 @@ const heartbeatMs: Schema = {
   type: "integer",
   description: "How soon the member should be heard again",
 };
-const lag: Schema = { type: "integer", minimum: 0, description: "Records behind this answer" };
+const lag: Schema = {
+  type: "integer",
+  minimum: 0,
+  description: "Records behind this answer, without those of partitions that cannot be read now",
+};
 
 const textOrNull: Schema = { type: ["string", "null"] };
 const count: Schema = { type: "integer", minimum: 0 };
