@@ -21,6 +21,8 @@ const cacheBytesMax = 32 * 1024 * 1024;
 /** What a cached piece costs beside its bytes. */
 const overheadBytes = 512;
 const requestsMax = 16;
+/** For a turn among those, ms. It bounds the queue; a count would refuse a search in many partitions though the store is well. */
+const waitMsMax = 10_000;
 /** After so many failures in a row that each took so long, a bucket is not asked for that long: a fetch reads its partitions
  *  one after the other, and would wait for each. Not after one, or a single object that hangs would hide all behind it. */
 const silence = { failures: 2, ms: 3_000 } as const;
@@ -101,7 +103,12 @@ export class TierReader {
   }
 
   #load(key: string, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
-    const loading = this.#requests.run(read).finally(() => this.#pending.delete(key));
+    const until = this.#world.monotonic() + waitMsMax;
+    const readInTime = async (): Promise<Uint8Array> => {
+      if (this.#world.monotonic() < until) return await read();
+      throw new Fault("tier_unavailable", `Cannot read from the tier: no turn in ${waitMsMax} ms`);
+    };
+    const loading = this.#requests.run(readInTime).finally(() => this.#pending.delete(key));
     this.#pending.set(key, loading);
     return loading;
   }

@@ -1,7 +1,14 @@
 // Requests that read many tiered partitions, from a store that is well and from one that is silent.
 
 import { expect, setDefaultTimeout, test } from "bun:test";
+import type { Fault } from "../../src/errors.ts";
+import type { Manifest } from "../../src/partition/tier-manifest.ts";
+import type { Buckets } from "../../src/tier/buckets.ts";
+import { encodeIndex } from "../../src/tier/object-format.ts";
+import { TierReader } from "../../src/tier/tier-reader.ts";
+import { sleep } from "../../src/world.ts";
 import { batchOf } from "../broker/batches.ts";
+import { StillWorld } from "../world/virtual-world.ts";
 import { place, tiered, TieredSite } from "./tiered-site.ts";
 
 setDefaultTimeout(120_000);
@@ -49,4 +56,21 @@ test("a silent store holds up a fetch for two timeouts, however many of its part
   const fetched = site.await(site.broker.records.fetch({ positions, ...how }));
   expect(site.time.now - began).toBeLessThan(9_000);
   expect(fetched).toMatchObject({ partitions: [...places.map(() => unavailable), { ok: true }] });
+});
+
+test("reads do not pile up without end before a store that is slow", async () => {
+  const world = new StillWorld();
+  const index = () => sleep(world, 2_000).then(() => encodeIndex([]));
+  const reader = new TierReader(world, { index } as unknown as Buckets, (fault) => fault);
+  const ends: string[] = [];
+  for (let n = 0; n < 1_000; n++) {
+    const objects = [{ name: `${n}`, region: "", nextOffset: 1, maxTimestamp: 1 }];
+    void reader.block("t/0", { objects } as unknown as Manifest, { offset: 0, timestamp: 0 }).then(
+      () => ends.push("read"),
+      ({ code }: Fault) => ends.push(code),
+    );
+  }
+  await world.run(12_000);
+  expect(ends.filter((one) => one === "read")).toHaveLength(80);
+  expect(ends.filter((one) => one === unavailable.code)).toHaveLength(920);
 });
