@@ -71,7 +71,7 @@ const heartbeatMs: Schema = {
 const lag: Schema = {
   type: "integer",
   minimum: 0,
-  description: "Records behind this answer, without those of partitions that cannot be read now",
+  description: "Records behind this answer; a partition that cannot be read now counts as one",
 };
 
 const textOrNull: Schema = { type: ["string", "null"] };

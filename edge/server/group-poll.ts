@@ -189,14 +189,16 @@ class GroupPolling {
       const failed = await placeAgain(this.#call, this.#member, { held, refusal });
       if (failed !== null) return failed;
     }
-    const other = refused.find(({ refusal }) => refusal.code !== "offset_out_of_range");
-    if (other === undefined) return "placed";
+    const unread = refused.filter(({ refusal }) => refusal.code !== "offset_out_of_range");
+    if (unread.length === 0) return "placed";
+    // Else a loop that polls until the lag is 0 would end before their records.
+    this.#lag += unread.length;
     if (this.#records.length > 0) return null;
     if (hasMoved(page, before) || this.#member.gaps.length > gapsBefore) {
       this.#hasMoved = true;
       return null;
     }
-    const { refusal, held } = other;
+    const [{ refusal, held }] = unread;
     const { retryable } = codes[refusal.code];
     if (retryable && this.#left > 0)
       await pause(this.#call.services.world, againMs, this.wait.signal);

@@ -1,6 +1,7 @@
 // What one answer of a group poll holds, and where the next one begins.
 
-import { afterEach, beforeEach, expect, test } from "bun:test";
+import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
+import { refuse } from "../../src/errors.ts";
 import { topic, Writer } from "../transactions/writer.ts";
 import { openDoor, type DoorUnderTest, type Json } from "./harness.ts";
 
@@ -66,4 +67,23 @@ test("done: false commits the way past aborted records, and no record", async ()
   await poll({ token: (await poll({}))["token"], done: false });
   const { json } = await node.ask("GET /v1/groups/g/offsets");
   expect(json.items.map((one) => one["offset"] !== 0)).toEqual([true, false]);
+});
+
+test("a poll's lag is not 0 while one of its partitions cannot be read", async () => {
+  for (const name of ["well", "silent"])
+    await node.ask(`POST /v1/topics/${name}/partitions/0/records`, { records: [{ value: name }] });
+  const { records } = node.broker;
+  const usual = records.fetch.bind(records);
+  using _ = spyOn(records, "fetch").mockImplementation(async (request) => {
+    const fetched = await usual(request);
+    if ("ok" in fetched) return fetched;
+    const partitions = fetched.partitions.map((one, i) => {
+      const { topic, partition } = request.positions[i];
+      const isSilent = topic === "silent" && partition === 0;
+      return isSilent ? { ...refuse("tier_unavailable", "No answer"), topic, partition } : one;
+    });
+    return { ...fetched, partitions };
+  });
+  const { json } = await node.ask("POST /v1/groups/drain/poll", { topics: ["well", "silent"] });
+  expect(json).toMatchObject({ records: [{ value: "well" }], lag: 1 });
 });
