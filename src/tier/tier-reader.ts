@@ -23,9 +23,12 @@ const overheadBytes = 512;
 const requestsMax = 16;
 /** For a turn among those, ms. It bounds the queue; a count would refuse a search in many partitions though the store is well. */
 const waitMsMax = 10_000;
-/** After so many failures in a row that each took so long, a bucket is not asked for that long: a fetch reads its partitions
- *  one after the other, and would wait for each. Not after one, or a single object that hangs would hide all behind it. */
+/** After so many failures in a row that each took so long, nobody waits for a bucket for that long: a fetch reads its
+ *  partitions one after the other, and would wait for each. */
 const silence = { failures: 2, ms: 3_000 } as const;
+/** What is refused meanwhile is still asked for, while fewer requests are pending, and a success ends the silence. Else objects
+ *  that hang would hide those behind them in a fetch for ever. The other turns are left to other buckets. */
+const probesMax = requestsMax / 2;
 
 /** Hears of each request that has failed, and returns what its readers are told. */
 type Failed = (fault: Fault, logId: string, object: TierObject) => Fault;
@@ -57,32 +60,59 @@ export class TierReader {
     for (const object of objects) {
       if (!fits(object)) continue;
       if (isLost(object)) throw lostRecords(logId, object);
-      const index = await this.#cached(object.name, () => this.#request(logId, object));
+      const index = await this.#piece(logId, object);
       const blocks = decodeIndex(index);
       const at = blocks.findIndex(fits);
       if (at < 0) continue;
-      const reading = this.#block(logId, object, blocks[at]);
+      const reading = this.#piece(logId, object, blocks[at]);
       const isSequential = blocks[at - 1]?.nextOffset === least.offset;
       // Who asks for the next block meets its failure again.
       if (isSequential && at + 1 < blocks.length && this.#pending.size < requestsMax)
-        this.#block(logId, object, blocks[at + 1]).catch(() => undefined);
+        this.#piece(logId, object, blocks[at + 1]).catch(() => undefined);
       return { batches: await reading, nextOffset: blocks[at].nextOffset };
     }
     return null;
   }
 
-  #block(logId: string, object: TierObject, block: IndexedBlock): Promise<Uint8Array> {
-    const key = `${object.name}@${block.position}`;
-    return this.#cached(key, () => this.#request(logId, object, block));
+  /** Without a block: the index. */
+  async #piece(logId: string, object: TierObject, block?: IndexedBlock): Promise<Uint8Array> {
+    const key = block === undefined ? object.name : `${object.name}@${block.position}`;
+    const cached = this.#cache.get(key);
+    if (cached !== undefined) return cached;
+    const request = () => this.#request(logId, object, block);
+    if (this.#isSilent(object)) {
+      if (this.#pending.size < probesMax) this.#load(key, request).catch(() => undefined);
+      throw noAnswer();
+    }
+    const until = this.#world.monotonic() + waitMsMax;
+    return await this.#load(key, async () => {
+      if (this.#isSilent(object)) throw noAnswer();
+      if (this.#world.monotonic() < until) return await request();
+      throw new Fault("tier_unavailable", `Cannot read from the tier: no turn in ${waitMsMax} ms`);
+    });
   }
 
-  /** Without a block: the index. */
+  #isSilent({ region }: TierObject): boolean {
+    const { failures = 0, at = 0 } = this.#silences.get(region) ?? {};
+    return failures >= silence.failures && this.#world.monotonic() < at + silence.ms;
+  }
+
+  #load(key: string, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
+    const loading =
+      this.#pending.get(key) ??
+      this.#requests
+        .run(read)
+        .then((bytes) => this.#cache.keep(key, bytes, bytes.length + overheadBytes))
+        .finally(() => this.#pending.delete(key));
+    this.#pending.set(key, loading);
+    return loading;
+  }
+
   async #request(logId: string, object: TierObject, block?: IndexedBlock): Promise<Uint8Array> {
     const { region } = object;
     const began = this.#world.monotonic();
-    const silent = this.#silences.get(region);
-    if (silent && silent.failures >= silence.failures && began < silent.at + silence.ms)
-      throw new Fault("tier_unavailable", "Cannot read from the tier: the bucket does not answer");
+    // Its failure does not prolong the silence, which might never end.
+    const isProbe = this.#isSilent(object);
     try {
       const bytes = await (block === undefined
         ? this.#buckets.index(logId, object)
@@ -92,27 +122,14 @@ export class TierReader {
     } catch (error) {
       const at = this.#world.monotonic();
       const failures = 1 + (this.#silences.get(region)?.failures ?? 0);
-      if (at - began >= silence.ms) this.#silences.set(region, { failures, at });
+      if (!isProbe && at - began >= silence.ms) this.#silences.set(region, { failures, at });
       throw error instanceof Fault ? this.#failed(error, logId, object) : error;
     }
   }
-
-  async #cached(key: string, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
-    const bytes = this.#cache.get(key) ?? (await (this.#pending.get(key) ?? this.#load(key, read)));
-    return this.#cache.keep(key, bytes, bytes.length + overheadBytes);
-  }
-
-  #load(key: string, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
-    const until = this.#world.monotonic() + waitMsMax;
-    const readInTime = async (): Promise<Uint8Array> => {
-      if (this.#world.monotonic() < until) return await read();
-      throw new Fault("tier_unavailable", `Cannot read from the tier: no turn in ${waitMsMax} ms`);
-    };
-    const loading = this.#requests.run(readInTime).finally(() => this.#pending.delete(key));
-    this.#pending.set(key, loading);
-    return loading;
-  }
 }
+
+const noAnswer = (): Fault =>
+  new Fault("tier_unavailable", "Cannot read from the tier: the bucket does not answer");
 
 function lostRecords(logId: string, { firstOffset, nextOffset }: TierObject): Fault {
   const detail = `Cannot read offsets ${firstOffset} to ${nextOffset - 1} of ${logId}: they were damaged before their upload, or the entries that named their objects are lost. Go on from offset ${nextOffset}. Copy such objects out of the bucket before you delete these records`;

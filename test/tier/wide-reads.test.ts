@@ -1,6 +1,6 @@
 // Requests that read many tiered partitions, from a store that is well and from one that is silent.
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import type { Fault } from "../../src/errors.ts";
 import type { Manifest } from "../../src/partition/tier-manifest.ts";
 import type { Buckets } from "../../src/tier/buckets.ts";
@@ -56,6 +56,27 @@ test("a silent store holds up a fetch for two timeouts, however many of its part
   const fetched = site.await(site.broker.records.fetch({ positions, ...how }));
   expect(site.time.now - began).toBeLessThan(9_000);
   expect(fetched).toMatchObject({ partitions: [...places.map(() => unavailable), { ok: true }] });
+});
+
+test.each([1, 2, 5])("%d objects that hang do not hide those behind them in a fetch", (hanging) => {
+  using site = new TieredSite(1, 1);
+  const positions = wideTopic(site, hanging + 1).map((one) => ({
+    ...one,
+    offset: 0,
+    maxBytes: 400,
+  }));
+  const get = site.eu.get.bind(site.eu);
+  using _ = spyOn(site.eu, "get").mockImplementation((key, range) =>
+    Number(key.split("/")[2]) < hanging ? new Promise(() => undefined) : get(key, range),
+  );
+  const how = { maxBytes: 400, minBytes: 1, maxWaitMs: 0 };
+  const fetch = (some: typeof positions) => {
+    site.run(100);
+    return site.await(site.broker.records.fetch({ positions: some, ...how }));
+  };
+  for (let n = 0; n < 2; n++) fetch(positions.slice(0, 1));
+  const partitions = positions.map((__, i) => (i < hanging ? unavailable : { ok: true }));
+  expect(Array.from({ length: 10 }, () => fetch(positions)).at(-1)).toMatchObject({ partitions });
 });
 
 test("reads do not pile up without end before a store that is slow", async () => {
