@@ -30,7 +30,7 @@ const silence = { failures: 2, ms: 3_000 } as const;
  *  that hang would hide those behind them in a fetch for ever. The other turns are left to other buckets. */
 const probesMax = requestsMax / 2;
 
-/** Hears of each request that has failed, and returns what its readers are told. */
+/** Hears of each request that has failed or got no turn, and returns what its readers are told. */
 type Failed = (fault: Fault, logId: string, object: TierObject) => Fault;
 
 export class TierReader {
@@ -88,7 +88,8 @@ export class TierReader {
     return await this.#load(key, async () => {
       if (this.#isSilent(object)) throw noAnswer();
       if (this.#world.monotonic() < until) return await request();
-      throw new Fault("tier_unavailable", `Cannot read from the tier: no turn in ${waitMsMax} ms`);
+      const detail = `Cannot read ${object.name} from the tier: no turn in ${waitMsMax} ms`;
+      throw this.#failed(new Fault("tier_unavailable", detail), logId, object);
     });
   }
 

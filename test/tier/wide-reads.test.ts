@@ -1,6 +1,6 @@
 // Requests that read many tiered partitions, from a store that is well and from one that is silent.
 
-import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { expect, mock, setDefaultTimeout, spyOn, test } from "bun:test";
 import type { Fault } from "../../src/errors.ts";
 import type { Manifest } from "../../src/partition/tier-manifest.ts";
 import type { Buckets } from "../../src/tier/buckets.ts";
@@ -82,7 +82,8 @@ test.each([1, 2, 5])("%d objects that hang do not hide those behind them in a fe
 test("reads do not pile up without end before a store that is slow", async () => {
   const world = new StillWorld();
   const index = () => sleep(world, 2_000).then(() => encodeIndex([]));
-  const reader = new TierReader(world, { index } as unknown as Buckets, (fault) => fault);
+  const failed = mock((fault: Fault) => fault);
+  const reader = new TierReader(world, { index } as unknown as Buckets, failed);
   const ends: string[] = [];
   for (let n = 0; n < 1_000; n++) {
     const objects = [{ name: `${n}`, region: "", nextOffset: 1, maxTimestamp: 1 }];
@@ -94,4 +95,5 @@ test("reads do not pile up without end before a store that is slow", async () =>
   await world.run(12_000);
   expect(ends.filter((one) => one === "read")).toHaveLength(80);
   expect(ends.filter((one) => one === unavailable.code)).toHaveLength(920);
+  expect(failed).toHaveBeenCalledTimes(920);
 });
