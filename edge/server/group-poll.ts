@@ -111,12 +111,12 @@ class GroupPolling {
   }
 
   answer(): string {
-    const { token, assignment, heartbeatMs, gaps } = this.#member;
+    const { token, assignment, heartbeatMs, gaps, missing } = this.#member;
     const rest = {
       token,
       assignment,
       heartbeatMs,
-      lag: this.#lag,
+      lag: missing.reduce((lag, { partitions }) => lag + partitions.length, this.#lag),
       ...(gaps.length > 0 && { gaps }),
     };
     return `{"records":[${this.#records.join(",")}],${JSON.stringify(rest).slice(1)}\n`;

@@ -87,3 +87,14 @@ test("a poll's lag is not 0 while one of its partitions cannot be read", async (
   const { json } = await node.ask("POST /v1/groups/drain/poll", { topics: ["well", "silent"] });
   expect(json).toMatchObject({ records: [{ value: "well" }], lag: 1 });
 });
+
+test("a poll's lag is not 0 while it is not known where a partition begins", async () => {
+  for (const partition of [0, 1]) await write(partition, `in ${partition}`);
+  const offline = spyOn(node.broker.records, "isOffline");
+  offline.mockImplementation((_, partition) => partition === 1);
+  const first = await poll({});
+  offline.mockRestore();
+  expect(first).toMatchObject({ records: [{ value: "in 0" }], lag: 1 });
+  const second = await poll({ token: first["token"] });
+  expect(second).toMatchObject({ records: [{ value: "in 1" }], lag: 0 });
+});
