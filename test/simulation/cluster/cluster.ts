@@ -12,7 +12,7 @@ import type { ReplicaIdentity } from "../../../src/consensus/identity.ts";
 import { MemoryNetwork } from "../../../src/transport/memory-network.ts";
 import { Client } from "./client.ts";
 import type { Lost } from "./committed-log.ts";
-import { Consumers } from "./consumers.ts";
+import { Consumers, paces } from "./consumers.ts";
 import { GroupInvariants } from "./group-invariants.ts";
 import { History } from "../history.ts";
 import { LoneLog } from "./lone-log.ts";
@@ -291,13 +291,9 @@ export class Cluster {
 
   #addConsumers(members: number, { regions }: ClusterOptions): Consumers {
     const { time, nodes } = this;
-    // A round of commit and heartbeat must fit into a session.
-    const slowness = regions === true ? 5 : 1;
+    const site = { time, nodes, ...(regions === true ? paces.far : paces.near) };
     const consumers = new Consumers({
-      time,
-      nodes,
-      sessionMs: 600 * slowness,
-      patienceMs: 2_000 * slowness,
+      ...site,
       stream: (concern) => this.#stream(concern),
       trace: (line) => this.trace(line),
       fail: (error) => this.#fail(error),

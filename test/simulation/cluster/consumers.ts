@@ -16,6 +16,12 @@ const partitions = 4;
 const lookMs = 1_000;
 const protocols = ["classic", "consumer"] as const;
 
+/** A round of commit and heartbeat must fit into a session, also among regions. */
+export const paces = {
+  near: { sessionMs: 600, patienceMs: 2_000 },
+  far: { sessionMs: 3_000, patienceMs: 10_000 },
+} as const;
+
 export interface ConsumersParts extends Omit<MemberParts, "random" | "ledger" | "topic" | "logId"> {
   readonly stream: (concern: string) => Stream;
   readonly fail: (error: unknown) => void;
