@@ -220,7 +220,7 @@ function ask(log: PartitionLog, request: GroupRequest, where: Where) {
   return asking.then(async (own) => {
     if (own.ok || own.code !== "not_leader_or_follower") return own;
     const passedOn = { ...question, request: { ...request, isPassedOn: true } };
-    const told = await log.atLeader(verbs.coordinate, passedOn, findMs);
+    const told = await log.atLeader(verbs.coordinate, passedOn, { timeoutMs: findMs });
     return !told.ok && told.code === "request_timed_out" ? own : told;
   });
 }

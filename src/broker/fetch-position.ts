@@ -61,7 +61,8 @@ export class Position {
   }
 
   get #freshness(): Freshness {
-    return { consistency: this.consistency, endMin: this.homeEndMin ?? this.seen };
+    const { consistency, skipsOffline } = this;
+    return { consistency, skipsOffline, endMin: this.homeEndMin ?? this.seen };
   }
 
   #offline(consistency = this.consistency): Refusal | null {
@@ -117,8 +118,8 @@ export class Position {
     const log = this.log!;
     const { consistency } = this.#request;
     const { offset } = this.#asked;
-    const bounds =
-      this.#offline("leader") ?? (await log.currentBounds({ consistency, endMin: this.seen }));
+    const wanted = { consistency, skipsOffline: this.skipsOffline, endMin: this.seen };
+    const bounds = this.#offline("leader") ?? (await log.currentBounds(wanted));
     if ("ok" in bounds) this.refusal ??= bounds;
     else if (offset < bounds.logStartOffset) this.refusal = outOfRange(offset, bounds);
     else {

@@ -149,7 +149,8 @@ export class Offsets {
       const leftMs = Math.max(0, until - world.monotonic());
       // A leader on this node would wait until it has a majority.
       return (
-        (await within(world, leftMs, log.atLeader(verb, question, leftMs))) ?? notDeletedInTime
+        (await within(world, leftMs, log.atLeader(verb, question, { timeoutMs: leftMs }))) ??
+        notDeletedInTime
       );
     };
     if (before >= 0) return await ask(verbs.deleteRecords, { before });
@@ -237,7 +238,7 @@ async function find(
   const refusal =
     (skipsOffline === true ? log.finder.offline() : null) ?? (await log.admits(where));
   if (refusal !== null) return { ...refusal, partition };
-  const freshness = { consistency, endMin: seen?.get(partition) };
+  const freshness = { consistency, skipsOffline, endMin: seen?.get(partition) };
   if (typeof at === "object") {
     const found = await log.findRecord(at, freshness);
     if (!found.ok) return { ...found, partition };

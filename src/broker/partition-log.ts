@@ -51,6 +51,7 @@ const requestMs = 10_000;
 const lookMs = 1_000;
 
 type Bounds = PartitionBounds | Refusal;
+type Patience = { readonly timeoutMs?: number } & Pick<Freshness, "skipsOffline">;
 /** What another node has read comes with the bounds there. */
 export type Read = (FetchedBatches & { readonly bounds?: PartitionBounds }) | Refusal;
 
@@ -70,8 +71,9 @@ export class PartitionLog {
   #stopHearing: (() => void) | null = null;
   /** What a leader elsewhere told last. */
   #leaderBounds: PartitionBounds | null = null;
-  /** The question for the leader's bounds that leaves at the end of this turn. */
+  /** The question for the leader's bounds that leaves at the end of this turn, and whether all who ask it skip what is offline. */
   #nextBounds: Promise<Bounds> | null = null;
+  #nextSkips = false;
 
   constructor(parts: LogParts, logId: string) {
     this.logId = logId;
@@ -255,9 +257,9 @@ export class PartitionLog {
   atLeader<Question extends object, Answer extends { readonly ok: true }>(
     verb: Verb<Question, Answer>,
     question: Question,
-    timeoutMs = requestMs,
+    { timeoutMs = requestMs, skipsOffline }: Patience = {},
   ): Promise<Answer | Refusal> {
-    const ask = () => this.#atLeader(verb, question, { timeoutMs });
+    const ask = () => this.#atLeader(verb, question, { timeoutMs, skipsOffline });
     return this.#unlessCutOff(ask, reads.has(verb) ? "none" : "unknown");
   }
 
@@ -300,7 +302,7 @@ export class PartitionLog {
   async #atLeader<Question extends object, Answer extends { readonly ok: true }>(
     verb: Verb<Question, Answer>,
     question: Question,
-    { timeoutMs, skipsOffline }: { readonly timeoutMs: number } & Pick<LogFetch, "skipsOffline">,
+    { timeoutMs, skipsOffline }: Patience & { readonly timeoutMs: number },
   ): Promise<Answer | Refusal> {
     const { world } = this.#parts;
     const { finder } = this;
@@ -433,10 +435,10 @@ export class PartitionLog {
 
   async #refuseBeyond({ offset }: LogFetch): Promise<Refusal | null> {
     if (offset <= (this.#leaderBounds?.logEndOffset ?? -1)) return null;
-    let bounds = await this.#askBounds(lookMs);
+    let bounds = await this.#askBounds("leader", { timeoutMs: lookMs });
     // A refusal resets a group's position, so the word of a leader that may be deposed is not enough.
     if (!("ok" in bounds) && offset > bounds.logEndOffset)
-      bounds = await this.#askBounds(lookMs, "linearizable");
+      bounds = await this.#askBounds("linearizable", { timeoutMs: lookMs });
     // A leader that cannot be asked cannot say that the offset is wrong.
     return "ok" in bounds || offset <= bounds.logEndOffset ? null : outOfRange(offset, bounds);
   }
@@ -444,7 +446,7 @@ export class PartitionLog {
   /** The leader says how far its log reaches; what this replica has of it is read here, and the rest by the next read.
    *  So readers at every node cost their leader a few bytes a turn. */
   async #fetchCopy(from: LogFetch): Promise<Read> {
-    const bounds = await this.#currentBounds({ consistency: from.consistency });
+    const bounds = await this.#currentBounds({ ...from, endMin: 0 });
     if ("ok" in bounds) return bounds;
     const here = from.compacted === true && !this.has(bounds.highWatermark) ? null : this.here;
     if (from.offset < bounds.logStartOffset) return outOfRange(from.offset, bounds);
@@ -459,9 +461,7 @@ export class PartitionLog {
       const askedAt = world.monotonic();
       const maxBytes = Math.min(from.maxBytes, size.bytes);
       const question = { offset, maxBytes, isolation, consistency };
-      const ask = () =>
-        this.#atLeader(verbs.fetch, question, { timeoutMs: requestMs, skipsOffline });
-      const read = await this.#unlessCutOff(ask, "none");
+      const read = await this.atLeader(verbs.fetch, question, { skipsOffline });
       const bytes = read.ok ? (read.carriedBytes ?? lengthOf(read.batches)) : 0;
       size.fit({ bytes, ms: world.monotonic() - askedAt });
       if (read.ok && !this.isLedHere) this.#heard(read.bounds);
@@ -472,27 +472,29 @@ export class PartitionLog {
   #boundsLed(wanted: Freshness): Promise<Bounds> {
     return askLeader(wanted, (consistency) =>
       consistency === "leader"
-        ? this.#askBoundsTogether()
-        : this.#askBounds(requestMs, consistency),
+        ? this.#askBoundsTogether(wanted)
+        : this.#askBounds(consistency, wanted),
     );
   }
 
   /** All readers of one turn of the event loop share one call. Nobody joins a call that has left: its answer may be
    *  older than a write that was acknowledged before the reader came. */
-  #askBoundsTogether(): Promise<Bounds> {
+  #askBoundsTogether({ skipsOffline }: Patience): Promise<Bounds> {
+    this.#nextSkips = (this.#nextBounds === null || this.#nextSkips) && skipsOffline === true;
     return (this.#nextBounds ??= new Promise((resolve) => {
       this.#parts.world.defer(() => {
         this.#nextBounds = null;
-        resolve(this.#askBounds(requestMs));
+        resolve(this.#askBounds("leader", { skipsOffline: this.#nextSkips }));
       });
     }));
   }
 
-  async #askBounds(timeoutMs: number, consistency: ReadConsistency = "leader"): Promise<Bounds> {
+  async #askBounds(consistency: ReadConsistency, patience: Patience): Promise<Bounds> {
+    const { timeoutMs = requestMs } = patience;
     const voting = consistency === "linearizable" ? this.#boundsAsVoter(timeoutMs) : null;
     const voted = voting && (await voting);
     if (voted !== null) return voted;
-    const told = await this.atLeader(verbs.bounds, { consistency }, timeoutMs);
+    const told = await this.atLeader(verbs.bounds, { consistency }, patience);
     if (!told.ok) return told;
     if (!this.isLedHere) this.#heard(told.bounds);
     return told.bounds;

@@ -68,13 +68,13 @@ async function writeMarker(
   );
   if (commit !== undefined) {
     // While its log's time stands still, a coordinator gives a serial that it has lost to the next transaction.
-    const told = await log.atLeader(verbs.producers, {}, markerMs);
+    const told = await log.atLeader(verbs.producers, {}, { timeoutMs: markerMs });
     if (!told.ok) return false;
     const from =
       told.producers.find((one) => one.producerId === producerId)?.transactionOffset ?? -1;
     if (from >= 0 && from <= commit.lastOffset) marker = { ...marker, type: "commit" };
   }
-  return (await log.atLeader(verbs.endTransaction, marker, markerMs)).ok;
+  return (await log.atLeader(verbs.endTransaction, marker, { timeoutMs: markerMs })).ok;
 }
 
 export class CoordinatorWatch {

@@ -236,7 +236,7 @@ async function ask<K extends RequestKind>(
   if (route !== "promptly") return await askCoordinator(log, question, route);
   // librdkafka's retries queue up on the connection, one for each partition, and each would wait anew.
   const isCutOff = votersBeyondCut(parts, transactionsTopic, request.transactionalId).length > 0;
-  return await log.atLeader(coordinateOnceFound, question, isCutOff ? 0 : promptMs);
+  return await log.atLeader(coordinateOnceFound, question, { timeoutMs: isCutOff ? 0 : promptMs });
 }
 
 /** A second `init` fences the first, and a second `end` of version 1 may meet the next transaction. An atomic commit

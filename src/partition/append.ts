@@ -132,6 +132,8 @@ export interface Freshness {
   /** The high watermark that this reader has seen. A replica that has less (a move has just made it, or it has crashed and
    *  forgotten its last commit) is passed over for the leader, and such a leader for a majority's word. */
   readonly endMin?: number;
+  /** No leader is waited for once the partition turns out to be offline. */
+  readonly skipsOffline?: boolean;
 }
 
 /** Who may answer what a partition's leader decides. `here`: this node, if it leads; else not_leader_or_follower, whose
@@ -154,8 +156,6 @@ export function readEnd(
 export interface LogFetch extends Freshness {
   /** The records of a replica that lags must not be continued at the leader, whose tombstones for them may be gone. */
   readonly compacted?: boolean;
-  /** No leader is waited for once the partition turns out to be offline. */
-  readonly skipsOffline?: boolean;
   /** "committed" when left out. */
   readonly isolation?: Isolation;
   readonly offset: number;

@@ -52,3 +52,26 @@ test("a local read, whose age is told as 0, takes no word of a leader that nobod
   const told = await cluster.until(Promise.all([cluster.read(4, "t", local), ends]));
   expect(told).toMatchObject([["a", "b"], [{ offset: 2 }]]);
 });
+
+test.each(["leader", "linearizable"] as const)(
+  "a fetch that skips what is offline does not wait for a partition that goes offline under it: %s",
+  async (consistency) => {
+    const cluster = await started();
+    const { world, network } = cluster;
+    const { records, topics } = cluster.broker(4);
+    must(await cluster.until(topics.create({ name: "well", replicas: [[4]] })));
+    must(await cluster.until(cluster.append(4, "well", ["a"])));
+    for (const nodeId of [2, 3]) network.isolate(nodeId, [1, 4]);
+    await world.run(3_000);
+    // Without room for its records, only the end of "t" is asked for.
+    const positions = [fetchOf("well", at(0, 0)), fetchOf("t", at(0, 1))].flatMap(
+      (one) => one.positions,
+    );
+    const how = { maxBytes: 1, minBytes: 1, maxWaitMs: 0, consistency, skipsOffline: true };
+    const began = world.monotonic();
+    expect(await cluster.until(records.fetch({ positions, ...how }))).toMatchObject({
+      partitions: [{ batches: [expect.anything()] }, { code: "not_leader_or_follower" }],
+    });
+    expect(world.monotonic() - began).toBeLessThan(4_000);
+  },
+);

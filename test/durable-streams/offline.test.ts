@@ -108,7 +108,8 @@ test("a subscription goes on with its other streams, and gets the offline one's 
   }
   await world.run(2_000);
   expect(await world.until(subscriptions.find("both"))).toMatchObject({
-    generation: 2,
+    // One more was begun for the offline stream, before it was known to be so, and told to nobody.
+    generation: 3,
     wake: null,
   });
   for (const id of lost) await world.until(site.start(cluster.node(id)));
