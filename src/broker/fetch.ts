@@ -190,8 +190,10 @@ class PendingFetch {
     const asksOthers = consistency !== "local" && where !== "here";
     const read = (): Promise<void> => {
       if (asksOthers && regions.map.areSeveral) return this.#fillAtHome(regions);
-      if (!asksOthers || !this.isWide) return this.fill();
-      const idle = this.#positions.filter((one) => one.needsTrip && !one.hasMore);
+      if (where === "here" || !this.isWide) return this.fill();
+      const idle = this.#positions.filter(
+        (one) => one.needsTrip && (asksOthers || !one.log!.isAtHome) && !one.hasMore,
+      );
       return this.fill(portions(idle, tripsAtOnce));
     };
     return this.#open()?.then(read) ?? read();

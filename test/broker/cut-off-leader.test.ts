@@ -75,3 +75,20 @@ test.each(["leader", "linearizable"] as const)(
     expect(world.monotonic() - began).toBeLessThan(4_000);
   },
 );
+
+test.each(["leader", "local"] as const)(
+  "a wide %s read finds the successors side by side",
+  async (consistency) => {
+    const cluster = await BrokerCluster.of(4);
+    const replicas = Array.from({ length: 48 }, () => [1, 2, 3]);
+    must(await cluster.until(cluster.broker(4).topics.create({ name: "t", replicas })));
+    const request = { ...fetchOf("t", ...replicas.map((_, one) => at(one, 0))), consistency };
+    await cluster.until(cluster.broker(4).records.fetch(request));
+    cluster.network.isolate(1, [2, 3]);
+    await cluster.world.run(5_000);
+    const began = cluster.world.monotonic();
+    const fetched = await cluster.until(cluster.broker(4).records.fetch(request), 200_000);
+    expect(fetched).toMatchObject({ partitions: replicas.map(() => ({ ok: true })) });
+    expect(cluster.world.monotonic() - began).toBeLessThan(8_000);
+  },
+);
