@@ -130,6 +130,8 @@ class GroupPolling {
   async #read(): Promise<Refusal | null> {
     const { maxRecords = 500, maxBytes = 1_048_576, decode, as } = this.#poll;
     const consistency = await followingConsistency(this.#call, this.#member.assignment);
+    /** Sum of the ends that the first page saw. Behind a steady writer the lag may never be 0, and the session would run out. */
+    let ends: number | null = null;
     for (;;) {
       const { missing, heartbeatMs } = this.#member;
       const waitMsMax = missing.length > 0 ? againMs : heartbeatMs;
@@ -161,6 +163,9 @@ class GroupPolling {
       }
       const isFull = this.#records.length >= maxRecords || this.#bytes >= maxBytes;
       if (page.records.length === 0 || isFull || page.lag === 0) return null;
+      const reached = page.held.reduce((sum, { next }) => sum + next, 0);
+      ends ??= reached + page.lag;
+      if (reached >= ends) return null;
       if (typeof as !== "string") await this.#call.step();
     }
   }

@@ -98,3 +98,24 @@ test("a poll's lag is not 0 while it is not known where a partition begins", asy
   const second = await poll({ token: first["token"] });
   expect(second).toMatchObject({ records: [{ value: "in 1" }], lag: 0 });
 });
+
+test("a poll goes on to the ends that its first page saw, not after a writer", async () => {
+  await write(0, "first");
+  const { records } = node.broker;
+  const usual = records.fetch.bind(records);
+  // As where partitions are read one after another at other nodes: a record comes between a read and the answer.
+  using _ = spyOn(records, "fetch").mockImplementation(async (request) => {
+    const fetched = await usual(request);
+    if ("ok" in fetched) return fetched;
+    await write(0, "meanwhile");
+    const partitions = fetched.partitions.map((one) => {
+      if (!one.ok || one.partition !== 0) return one;
+      const end = one.highWatermark + 1;
+      return { ...one, highWatermark: end, lastStableOffset: end };
+    });
+    return { ...fetched, partitions };
+  });
+  const answer = await poll({ maxRecords: 20 });
+  expect(answer.records.map(({ value }) => value)).toEqual(["first", "meanwhile"]);
+  expect(answer["lag"]).toBe(1);
+});
