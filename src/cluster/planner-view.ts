@@ -12,10 +12,12 @@ export class PlannerView {
   /** This node's. One that runs alone has none. */
   planner: Planner | null = null;
   readonly #controller: Controller;
+  readonly #nodeId: number;
   readonly #call: JsonCall<Told | null>;
 
   constructor(controller: Controller, calls: Calls, nodeId: number) {
     this.#controller = controller;
+    this.#nodeId = nodeId;
     this.#call = new JsonCall({ calls, nodeId, verb: "planner-view", timeoutMs: 3_000 }, () => {
       if (this.planner === null) return {};
       const view = this.planner.view();
@@ -23,11 +25,13 @@ export class PlannerView {
     });
   }
 
-  /** null: the controller's leader does not answer, or has just changed. */
+  /** null: the controller's leader does not answer, has just changed, or has yet to hear that this node is back. */
   async ask(): Promise<NodesView | null> {
     const told = await this.#call.ask(this.#controller.leaderId);
     if (told === null) return null;
     const of = (key: keyof NodesView) => new Set(told[key]);
+    // Calls pass after a start before heartbeats have gone both ways.
+    if (of("silent").difference(of("unfit")).has(this.#nodeId)) return null;
     return { silent: of("silent"), down: of("down"), unfit: of("unfit"), full: of("full") };
   }
 }

@@ -339,3 +339,14 @@ test("every node knows that the planner spares a nearly full disk", async () => 
   const { pending, obstacles } = granted(await cluster.until(verbs.setMaintenance(4, "drain")));
   expect([pending, obstacles[0]?.detail]).toEqual([0, "node 2 could take it, but is nearly full"]);
 });
+
+test("a node that is drained just after its start is not told that it does not answer", async () => {
+  const cluster = await BrokerCluster.of(3);
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas: [[1]] })));
+  await cluster.world.run(3_000);
+  cluster.node(1).crash();
+  await cluster.world.run(1_000);
+  await cluster.until(cluster.node(1).start());
+  const status = await cluster.until(cluster.broker(1).cluster.setMaintenance(1, "drain"));
+  expect(status).toMatchObject({ pending: 1, obstacles: [{ kind: "needed" }] });
+});
