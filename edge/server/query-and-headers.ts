@@ -91,10 +91,16 @@ function fieldOf(declared: Fields, name: string): Field | undefined {
   return Object.hasOwn(declared, name) ? declared[name] : undefined;
 }
 
-const partitionHeaders = /^rivulet-(fence|expected-offset|producer-(id|epoch|sequence))$/;
+const partitionHeaders = new Set<string>([
+  headerNames.fence,
+  headerNames.expectedOffset,
+  headerNames.producerId,
+  headerNames.producerEpoch,
+  headerNames.producerSequence,
+]);
 
 function unknownHeader(name: string, declared: Fields): Outcome {
-  if (partitionHeaders.test(name))
+  if (partitionHeaders.has(name))
     return bad(
       `${name} is for POST /v1/topics/{topic}/partitions/{partition}/records; this route does not take it`,
     );

@@ -3,6 +3,7 @@
 import {
   connect,
   type Client,
+  type GroupView,
   type NewRecord,
   type Receipt,
   type TopicOptions,
@@ -15,12 +16,6 @@ import { readTopic, type ReadOptions, type TestRecord } from "./records.ts";
 const lookMs = 25;
 /** On a busy machine an app took more than 5 s to start. */
 const timeoutMsDefault = 15_000;
-
-interface Group {
-  readonly state: string;
-  readonly partitions: readonly unknown[];
-  readonly lag: number;
-}
 
 export abstract class TestClient {
   /** "http://127.0.0.1:20123" */
@@ -95,9 +90,9 @@ export abstract class TestClient {
     }
   }
 
-  async #describe(group: string): Promise<Group | null> {
+  async #describe(group: string): Promise<GroupView | null> {
     const response = await this.fetch(`/v1/groups/${encodeURIComponent(group)}`);
-    const answer = (await response.json()) as Group & { readonly detail?: string };
+    const answer = (await response.json()) as GroupView & { readonly detail?: string };
     if (response.status === 404) return null;
     if (!response.ok) throw new Error(`Cannot tell the lag of ${group}: ${answer.detail}`);
     return answer;
@@ -110,7 +105,7 @@ export abstract class TestClient {
 }
 
 /** null: it is not. A lag counts only partitions that are assigned or have an offset, so it is 0 while the first member joins. */
-function whyBehind(group: Group | null, lagMax: number): string | null {
+function whyBehind(group: GroupView | null, lagMax: number): string | null {
   if (group === null) return "there is no such group";
   if (group.lag > lagMax) return `it has ${group.lag}`;
   if (group.state.endsWith("Rebalance")) return "it rebalances";
