@@ -288,7 +288,8 @@ export class LeaderFinder {
   async #ask(nodeId: number): Promise<void> {
     const asked = { to: nodeId, logId: this.logId, timeoutMs: askMs + answerMs };
     // One that is down, or too busy, says nothing: the next one is asked.
-    const answer = await this.#parts.peers.ask(leaderCall, { waitMs: askMs }, asked);
+    const question = { waitMs: askMs, isFirstRound: this.#vainMs === null };
+    const answer = await this.#parts.peers.ask(leaderCall, question, asked);
     if (answer.ok && answer.leader > 0) this.#leaderHint = answer.leader;
   }
 

@@ -159,11 +159,13 @@ export class PartitionServer {
 
   /** A log's leader, after a wait for its election. The replica here is opened: so begins a new log's first one. */
   async #leader({ head }: IncomingCall): Promise<CallResult> {
-    const { waitMs } = leaderCall.question(head, leaderCall.name);
+    const { waitMs, isFirstRound } = leaderCall.question(head, leaderCall.name);
     const partition = await this.#hosted(logIdOf(head));
     if ("ok" in partition) return { head: partition };
     if (partition.isConfirmedLeader) return { head: { ok: true, leader: this.#parts.nodeId } };
-    return { head: { ok: true, leader: await partition.replica.leader(waitMs) } };
+    // Later rounds wait all the same: else a node would ask thirty times a second for each partition that is offline.
+    const isVain = isFirstRound === true && !this.#parts.logs.canElect(partition.logId);
+    return { head: { ok: true, leader: await partition.replica.leader(isVain ? 0 : waitMs) } };
   }
 
   #reached(): CallResult {
@@ -311,9 +313,9 @@ export class PartitionServer {
     if ("ok" in partition || partition.isConfirmedLeader) return partition;
     const { leaderId } = partition.replica.role;
     const isElsewhere = leaderId !== 0 && leaderId !== this.#parts.nodeId;
-    const leader = isElsewhere
-      ? leaderId
-      : await partition.replica.leader(electionMs).catch(() => 0);
+    // Without a majority in reach it would hear of no election, and the asker may reach the successor.
+    const waitMs = this.#parts.logs.canElect(logId) ? electionMs : 0;
+    const leader = isElsewhere ? leaderId : await partition.replica.leader(waitMs).catch(() => 0);
     return partition.isConfirmedLeader ? partition : this.#notLed(logId, leader);
   }
 

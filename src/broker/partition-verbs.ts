@@ -383,10 +383,13 @@ export const confirmCall: CallShape<object, Ok<{ readonly confirmed: PartitionBo
   answer: shape({ ok: yes, confirmed: boundsIn }),
 };
 
-/** Who leads a log, after a wait for its election. */
-export const leaderCall: CallShape<{ readonly waitMs: number }, Ok<{ readonly leader: number }>> = {
+/** Who leads a log, after a wait for its election. In a search's first round a node that reaches no majority does not wait. */
+export const leaderCall: CallShape<
+  { readonly waitMs: number; readonly isFirstRound?: boolean },
+  Ok<{ readonly leader: number }>
+> = {
   name: "leader",
-  question: shape({ waitMs: upTo(waitMsMax) }),
+  question: shape({ waitMs: upTo(waitMsMax), isFirstRound: optional(flag) }),
   answer: shape({ ok: yes, leader: number }),
 };
 

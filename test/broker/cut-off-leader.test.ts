@@ -1,6 +1,7 @@
 // A leader loses its followers, and a node without a replica still reaches it.
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { PeerCalls } from "../../src/broker/peer-calls.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 import { at, fetchOf } from "./requests.ts";
@@ -92,3 +93,29 @@ test.each(["leader", "local"] as const)(
     expect(cluster.world.monotonic() - began).toBeLessThan(8_000);
   },
 );
+
+test.each([
+  ["knows", 1],
+  ["has never asked for", 0],
+])("a node that %s the former leader of 30 partitions waits there for none", async (_, reads) => {
+  const cluster = await BrokerCluster.of(4);
+  const replicas = Array.from({ length: 30 }, () => [1, 2, 3]);
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas })));
+  const request = fetchOf("t", ...replicas.map((_, one) => at(one, 0)));
+  if (reads > 0) await cluster.until(cluster.broker(4).records.fetch(request));
+  await cluster.world.run(1_000);
+  cluster.network.isolate(1, [2, 3]);
+  // Here a node is in reach until its connection breaks.
+  await cluster.world.run(7_000);
+  const fetched = await cluster.until(cluster.broker(4).records.fetch(request), 500);
+  expect(fetched).toMatchObject({ partitions: replicas.map(() => ({ ok: true })) });
+});
+
+test("where no majority is left, a search still waits at the node that it asks", async () => {
+  const cluster = await started();
+  for (const nodeId of [2, 3]) cluster.node(nodeId).crash();
+  await cluster.world.run(5_000);
+  using asked = spyOn(PeerCalls.prototype, "ask");
+  expect(await cluster.until(cluster.read(4, "t"), 20_000)).toBe("not_leader_or_follower");
+  expect(asked.mock.calls.filter(([, , { to }]) => to === 1).length).toBeLessThan(20);
+});
