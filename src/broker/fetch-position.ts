@@ -15,6 +15,10 @@ import type { Topic } from "./topics.ts";
 import { deletedTopic, unknownPartition, unknownTopic } from "./unknown-names.ts";
 import { emptied, visibleBatches } from "./visible-batches.ts";
 
+/** What a read's budget is. `first`: all that the fetch has, and one whole batch comes even when it is larger. `rest`: all that the
+ *  fetch has left. `share`: a part of that. */
+type Budget = "first" | "rest" | "share";
+
 export class Position {
   readonly log: PartitionLog | null;
   readonly compacted: boolean;
@@ -23,6 +27,10 @@ export class Position {
   asked = false;
   /** There is more to read, but no batch of it fits any more. */
   full = false;
+  /** Of the batch for which its last read had no room; 0: there was none. */
+  nextBytes = 0;
+  /** Its last read has left some of what there was then. Unlike `behind`, no later write makes it true. */
+  isCut = false;
   skipsOffline: boolean;
   /** The replica of this region is read while it reaches this offset; null: never, unless the request says so. */
   homeEndMin: number | null = null;
@@ -109,6 +117,16 @@ export class Position {
     return this.#request.consistency === "linearizable" || !this.log.isLedHere;
   }
 
+  /** Each of its reads is a trip. */
+  get isFar(): boolean {
+    return this.log?.here === null && this.#request.where !== "here";
+  }
+
+  /** A read may bring something. */
+  get isUnread(): boolean {
+    return this.refusal === null && (!this.asked || this.behind);
+  }
+
   get hasMore(): boolean {
     return readEnd(this.#bounds, this.#request.isolation) > this.#next;
   }
@@ -151,22 +169,22 @@ export class Position {
     }
   }
 
-  /** Reads on; the bytes that were added, at once when the log is open and its cache has them. `first`: one whole
-   *  batch comes even when it is larger than `budget`. */
-  read(budget: number, first: boolean): number | Promise<number> {
+  /** Reads on; the bytes that were added, at once when the log is open and its cache has them. */
+  read(bytesMax: number, budget: Budget): number | Promise<number> {
     const { log } = this;
+    this.isCut = false;
     if (log === null || this.refusal !== null || this.full) return 0;
     this.asked = true;
-    const room = Math.min(budget, this.room);
+    const room = Math.min(bytesMax, this.room);
     // #read() refuses one that is offline, without a wait for its leader.
     const admitted = this.#offline() === null ? log.admits(this.#request.where) : null;
     const read =
       admitted === null
-        ? this.#read(log, room)
-        : admitted.then((refusal) => refusal ?? this.#read(log, room));
+        ? this.#read(log, room, budget)
+        : admitted.then((refusal) => refusal ?? this.#read(log, room, budget));
     return read instanceof Promise
-      ? read.then((late) => this.#take(late, { room, first }))
-      : this.#take(read, { room, first });
+      ? read.then((late) => this.#take(late, room, budget))
+      : this.#take(read, room, budget);
   }
 
   countTraffic(): void {
@@ -206,7 +224,7 @@ export class Position {
     if (this.#batches.length > 0) this.#batches = [];
   }
 
-  #read(log: PartitionLog, room: number): Read | Promise<Read> {
+  #read(log: PartitionLog, room: number, budget: Budget): Read | Promise<Read> {
     const offline = this.#offline();
     if (offline !== null) return offline;
     const { leaderEpoch = -1 } = this.#asked;
@@ -222,26 +240,32 @@ export class Position {
       compacted: this.compacted,
       skipsOffline: this.skipsOffline,
       maxBytes: Math.max(room, 1),
+      batchBytesMax: budget === "first" ? undefined : Math.max(room, 0),
       consistency,
       endMin: this.homeEndMin ?? this.seen,
       isolation,
     });
   }
 
-  #take(read: Read, { room, first }: { room: number; first: boolean }): number {
+  #take(read: Read, room: number, budget: Budget): number {
     if (!read.ok) return this.#refused(read);
     this.#told = latest(read.bounds ?? this.log!.bounds(this.consistency), this.#told);
+    this.nextBytes = read.withheldBytes ?? 0;
     let taken = 0;
     for (const batch of read.batches) {
-      const forced = first && taken === 0;
+      const forced = budget === "first" && taken === 0;
       if (!forced && taken + batch.length > room) {
-        this.full = true;
+        this.nextBytes = batch.length;
         break;
       }
       this.#batches.push(batch);
       this.#next = nextOffsetAt(batch, 0);
       taken += batch.length;
     }
+    if (this.nextBytes > 0 && budget !== "share") this.full = true;
+    const end =
+      read.bounds === undefined ? Infinity : readEnd(read.bounds, this.#request.isolation);
+    this.isCut = this.nextBytes > 0 || (taken > 0 && this.#next < end);
     // No read follows: compaction might have removed from it the marker up to which a client drops what is aborted.
     if (read.aborted !== undefined && read.aborted.length > 0) this.full = true;
     this.room -= taken;

@@ -41,7 +41,8 @@ export interface FetchRequest {
   readonly where?: Where;
   /** A partition that is known to be offline is refused at once. Else only after one has waited for a leader in vain. */
   readonly skipsOffline?: boolean;
-  /** Of one topic or of many, in the order in which they are filled; the first non-empty one returns a whole batch at least. */
+  /** Of one topic or of many, in the order in which they are filled; the first non-empty one returns a whole batch at least.
+   *  Later ones without a replica here share the room. */
   readonly positions: readonly FetchPosition[];
   readonly maxBytes: number;
   readonly minBytes: number;

@@ -8,8 +8,9 @@
 //
 // Promise: positions are filled in the order asked for; the first non-empty one returns at least one whole batch,
 // however large, later batches only while they fit and there is time; nothing polls; a wait holds no descriptor, no open read
-// and few batches; the bounds of an answer are no older than its batches. Left to others: finding batches (the partition),
-// records inside them (the doors).
+// and few batches; the bounds of an answer are no older than its batches. But behind the first non-empty position, those without a
+// replica here share the room that is left, tripsAtOnce at a time. Left to others: finding batches (the partition), records inside
+// them (the doors).
 
 import { Durations } from "../durations.ts";
 import { refuse, type Refusal } from "../errors.ts";
@@ -154,6 +155,8 @@ class PendingFetch {
   readonly #steps: TurnBudget;
   readonly #limit: ReadLimit;
   bytes = 0;
+  /** Those of them that other nodes have sent. */
+  #farBytes = 0;
   /** It has let go of batches that `bytes` counts. */
   isOnlyCounting = false;
   #historyAgeMs: number | undefined;
@@ -190,9 +193,14 @@ class PendingFetch {
     const asksOthers = consistency !== "local" && where !== "here";
     const read = (): Promise<void> => {
       if (asksOthers && regions.map.areSeveral) return this.#fillAtHome(regions);
-      if (where === "here" || !this.isWide) return this.fill();
+      // For two, asking first would save no trip.
+      if (where === "here" || this.#positions.length < 3) return this.fill();
       const idle = this.#positions.filter(
-        (one) => one.needsTrip && (asksOthers || !one.log!.isAtHome) && !one.hasMore,
+        (one) =>
+          (this.isWide || one.isFar) &&
+          one.needsTrip &&
+          (asksOthers || !one.log!.isAtHome) &&
+          !one.hasMore,
       );
       return this.fill(portions(idle, tripsAtOnce));
     };
@@ -235,21 +243,25 @@ class PendingFetch {
     const limit = this.#limit;
     if (this.#request.limit === undefined) limit.restart();
     let [begun, skipped] = [0, 0];
-    for (const position of this.#positions) {
+    let shared: readonly Position[] = [];
+    for (let at = 0; at < this.#positions.length; at += 1) {
+      const position = this.#positions[at];
       if (this.bytes >= maxBytes || limit.isReached) return await this.#learnUnreadBounds();
       if (!position.asked && ++begun % stepsPerTurn === 0) await nextTurn(this.#world);
       if (position === idle[skipped]?.[0]) await this.#skipAtEnd(idle[skipped++]);
-      let more = !position.asked || position.behind;
-      for (let first = this.bytes === 0; more; first = false) {
+      if (shared.includes(position)) continue;
+      if (this.bytes > 0 && position.isFar && position.isUnread) {
+        shared = this.#farFrom(at);
+        await this.#readInShares(shared);
+        continue;
+      }
+      for (let more = position.isUnread; more;) {
         const { held } = position;
-        const reading = position.read(maxBytes - this.bytes, first);
+        const reading = position.read(maxBytes - this.bytes, this.bytes === 0 ? "first" : "rest");
         const isSlow = reading instanceof Promise;
         if (isSlow) limit.beginSlowRead();
         const read = isSlow ? await reading : reading;
-        const batches = Math.max(0, position.held - held);
-        this.bytes += read;
-        steps?.spend(batches);
-        limit.count(batches);
+        this.#count(position, read, position.held - held);
         if (isSlow) limit.endSlowRead();
         if (read === 0 || limit.isReached) break;
         // The little that still fits behind a large read would cost another trip to the disk, for a whole entry.
@@ -261,9 +273,55 @@ class PendingFetch {
     }
   }
 
+  /** The next to be read in shares. */
+  #farFrom(first: number): readonly Position[] {
+    const far: Position[] = [];
+    for (let at = first; at < this.#positions.length && far.length < tripsAtOnce; at += 1) {
+      const position = this.#positions[at];
+      if (position.isFar && position.isUnread) far.push(position);
+    }
+    return far;
+  }
+
+  /** In rounds of one trip, until each is at its end or full. No more is under way than the fetch has room for. */
+  async #readInShares(some: readonly Position[]): Promise<void> {
+    for (let rest = some; rest.length > 0;) {
+      const left = this.#request.maxBytes - this.bytes;
+      // A slow line is not asked for sixteen pages at once, but for twice what it has carried within this fetch's second.
+      const carried = rest.length === 1 ? left : Math.max(largeReadBytes, 2 * this.#farBytes);
+      const round = Math.min(left, carried);
+      const share = Math.max(Math.floor(round / rest.length), rest[0].nextBytes, 1);
+      const now = rest.slice(0, Math.max(1, Math.floor(round / share)));
+      this.#limit.beginSlowRead();
+      await Promise.all(now.map((position) => this.#readShare(position, share)));
+      this.#limit.endSlowRead();
+      const room = this.#request.maxBytes - this.bytes;
+      if (room <= 0 || this.#limit.isReached) return;
+      rest = [...now.filter(({ isCut }) => isCut), ...rest.slice(now.length)];
+      for (const one of rest) one.full ||= one.nextBytes > Math.min(room, one.room);
+      rest = rest.filter(({ isUnread }) => isUnread);
+    }
+  }
+
+  async #readShare(position: Position, share: number): Promise<void> {
+    const { held } = position;
+    const read = await position.read(share, "share");
+    this.#count(position, read, position.held - held);
+    this.#noteOffline(position);
+  }
+
+  /** `batches` is negative where a refusal has let go of some. */
+  #count({ isFar }: Position, bytes: number, batches: number): void {
+    this.bytes += bytes;
+    if (isFar) this.#farBytes += bytes;
+    if (batches <= 0) return;
+    if (this.isWide) this.#steps.spend(batches);
+    this.#limit.count(batches);
+  }
+
   async #skipAtEnd(some: readonly Position[]): Promise<void> {
     this.#limit.beginSlowRead();
-    await Promise.all(some.map((position) => position.skipIfAtEnd()));
+    await Promise.all(some.filter(({ asked }) => !asked).map((one) => one.skipIfAtEnd()));
     this.#limit.endSlowRead();
     for (const position of some) this.#noteOffline(position);
   }

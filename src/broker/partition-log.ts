@@ -41,7 +41,7 @@ import { LeaderFinder } from "./leader-finder.ts";
 import { askLeader, hasAdvanced, isOlder, isPassedOver } from "./log-bounds.ts";
 import type { LogParts } from "./log-parts.ts";
 import { hereMs, OrderedAppends, type LogAppend } from "./ordered-appends.ts";
-import { confirmCall, leaderIn, reads, verbs, type Verb } from "./partition-verbs.ts";
+import { confirmCall, leaderIn, reads, verbs, type FarRead, type Verb } from "./partition-verbs.ts";
 import { Neighbour } from "./regions/neighbour.ts";
 import { unknownLog } from "./unknown-names.ts";
 
@@ -52,8 +52,7 @@ const lookMs = 1_000;
 
 type Bounds = PartitionBounds | Refusal;
 type Patience = { readonly timeoutMs?: number } & Pick<Freshness, "skipsOffline">;
-/** What another node has read comes with the bounds there. */
-export type Read = (FetchedBatches & { readonly bounds?: PartitionBounds }) | Refusal;
+export type Read = (FetchedBatches & Partial<FarRead>) | Refusal;
 
 export class PartitionLog {
   readonly logId: string;
@@ -454,13 +453,13 @@ export class PartitionLog {
   }
 
   #fetchLed(from: LogFetch): Promise<Read> {
-    const { offset, isolation, skipsOffline } = from;
+    const { offset, batchBytesMax, isolation, skipsOffline } = from;
     const { world } = this.#parts;
     const size = (this.#pageSize ??= new PageSize({ min: 256 * 1024, max: Infinity }));
     return askLeader(from, async (consistency) => {
       const askedAt = world.monotonic();
       const maxBytes = Math.min(from.maxBytes, size.bytes);
-      const question = { offset, maxBytes, isolation, consistency };
+      const question = { offset, maxBytes, batchBytesMax, isolation, consistency };
       const read = await this.atLeader(verbs.fetch, question, { skipsOffline });
       const bytes = read.ok ? (read.carriedBytes ?? lengthOf(read.batches)) : 0;
       size.fit({ bytes, ms: world.monotonic() - askedAt });

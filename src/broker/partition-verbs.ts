@@ -19,7 +19,12 @@ import type {
 } from "../partition/append.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { KnownProducer } from "../partition/producers.ts";
-import type { FetchedBatches, FoundRecord, SoughtRecord } from "../partition/reader.ts";
+import {
+  nothing,
+  type FetchedBatches,
+  type FoundRecord,
+  type SoughtRecord,
+} from "../partition/reader.ts";
 import type { ControllerStatus, ReplicaMember, PartitionReport } from "../partition/report.ts";
 import { noSerial, type TransactionMarker } from "../partition/transaction-rules.ts";
 import {
@@ -69,6 +74,15 @@ export interface Verb<Question, Answer extends { readonly ok: true }> extends Ca
   ): Answer | Refusal | Promise<Answer | Refusal>;
 }
 
+/** What another node has read. */
+export interface FarRead extends FetchedBatches {
+  readonly bounds: PartitionBounds;
+  /** Of the batches that have crossed the line (held-batches.ts). */
+  readonly carriedBytes?: number;
+  /** Of a first batch above `batchBytesMax`, which was left out. */
+  readonly withheldBytes?: number | undefined;
+}
+
 /** Logs of one `describe`. */
 export const describedMax = 1_000;
 const waitMsMax = 60_000;
@@ -112,15 +126,12 @@ export const verbs = {
       return "ok" in bounds ? bounds : { ok: true, bounds };
     },
   }),
-  /** `carriedBytes`: of the batches that have crossed the line (held-batches.ts). */
-  fetch: row<
-    LogFetch,
-    FetchedBatches & { readonly bounds: PartitionBounds; readonly carriedBytes?: number }
-  >({
+  fetch: row<LogFetch, FarRead>({
     name: "fetch",
     question: shape<Omit<LogFetch, "skipsOffline" | "compacted" | "endMin">>({
       offset,
       maxBytes: upTo(limits.responseBytesMax),
+      batchBytesMax: optional(number),
       consistency: oneOf("leader", "linearizable", "local"),
       isolation: optional(oneOf("committed", "uncommitted")),
     }),
@@ -132,6 +143,7 @@ export const verbs = {
         ok: true,
         batches: batches as Uint8Array[],
         carriedBytes: carriedBytes as number,
+        withheldBytes: optional(number)(fieldsOf(head)["withheldBytes"], name),
         aborted,
         bounds,
         release: nothingToRelease,
@@ -140,7 +152,11 @@ export const verbs = {
     repeatable: always,
     run: async (partition, from) => {
       const read = await partition.fetch(from);
-      return read.ok ? { ...read, bounds: partition.bounds() } : read;
+      if (!read.ok) return read;
+      const [bounds, firstBytes] = [partition.bounds(), read.batches.at(0)?.length ?? 0];
+      if (firstBytes <= (from.batchBytesMax ?? Infinity)) return { ...read, bounds };
+      read.release();
+      return { ...nothing, bounds, withheldBytes: firstBytes };
     },
   }),
   /** The bounds for a linearizable read of the voter on that node; without `leaderAck` a majority has confirmed them. */

@@ -160,6 +160,8 @@ export interface LogFetch extends Freshness {
   readonly isolation?: Isolation;
   readonly offset: number;
   readonly maxBytes: number;
+  /** Another node sends no first batch that is larger, and tells its size instead. One of an older version sends it. */
+  readonly batchBytesMax?: number | undefined;
 }
 
 export type AppendOutcome = AppendedBatch | Refusal;

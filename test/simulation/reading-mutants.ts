@@ -179,6 +179,13 @@ export const readingMutants: readonly Mutant[] = [
     replace: '"leader"',
   },
   {
+    id: "a batch that is larger than its share is not read",
+    file: "src/broker/fetch-position.ts",
+    test: "test/broker/far-partitions.test.ts",
+    find: ' && budget !== "share"',
+    replace: "",
+  },
+  {
     id: "an epoch ends at an open transaction",
     file: "src/kafka/apis/23-offset-for-leader-epoch.ts",
     test: "test/kafka/leader-change.test.ts",
