@@ -93,6 +93,7 @@ export class TailReader {
   readonly #unasked = new Set<number>();
   /** Of the last look. A tail that has nothing else to read waits for a leader, and ends if none comes. */
   #skipsOffline = true;
+  /** The next look begins at this place, or at the next one behind it. */
   #turn = 0;
   /** Stored bytes that the last take() has moved over. */
   passedBytes = 0;
@@ -169,7 +170,7 @@ export class TailReader {
     return all.filter((i) => this.#places[i].offset !== (other.#places[i]?.offset ?? 0));
   }
 
-  /** Reads on at some places, another one first each time. */
+  /** Reads on at some places, which ascend. */
   async look(
     places: readonly number[],
     address: string,
@@ -177,8 +178,10 @@ export class TailReader {
   ): Promise<Found> {
     this.#skipsOffline = this.#subject.isListed ?? this.#unasked.size < this.#places.length;
     for (const i of places) this.#unasked.delete(i);
-    const first = this.#turn++ % places.length;
-    const indexes = [...places.slice(first), ...places.slice(0, first)];
+    const indexes = [
+      ...places.filter((i) => i >= this.#turn),
+      ...places.filter((i) => i < this.#turn),
+    ];
     const { topic, filter, decodeFor: caller } = this.#subject;
     const fetched = await (this.#services.feeds.prefersLeaders(this.#subject)
       ? this.#fetchAtLeaders(indexes)
@@ -216,6 +219,8 @@ export class TailReader {
     if ("ok" in fetched) return { over: fetched };
     const written = { text: "", records: 0, projected: 0 };
     let hasMoved = false;
+    /** The first that has more and got no room: only who is first in a read is sure of some. */
+    let starved: number | undefined;
     try {
       for (const [i, part] of fetched.partitions.entries()) {
         const place = this.#places[indexes[i]];
@@ -225,8 +230,10 @@ export class TailReader {
         else if (this.#isSkipped(part)) this.#askLater(indexes[i]);
         // It is told by the next read, which begins elsewhere.
         else if (written.records === 0) return this.#refused(place, part);
-        hasMoved ||= place.offset !== before;
+        if (place.offset !== before) hasMoved = true;
+        else if (i > 0 && (!part.ok || part.highWatermark > before)) starved ??= indexes[i];
       }
+      this.#turn = starved ?? indexes.at(1) ?? this.#turn;
     } finally {
       fetched.release();
     }
