@@ -95,6 +95,17 @@ export async function readGroupPage(
   }
 }
 
+/** For the pages of one answer, in their order: whether there is no more to read, or as much was read as there was at the first.
+ *  Behind a steady writer the lag may never be 0, and a session would run out. */
+export function watchForEnd(): (page: GroupPage) => boolean {
+  let ends: number | null = null;
+  return ({ records, held, lag }) => {
+    const reached = held.reduce((sum, { next }) => sum + next, 0);
+    ends ??= reached + lag;
+    return records.length === 0 || lag === 0 || reached >= ends;
+  };
+}
+
 /** Whether a page that was read from these positions has moved one, if only past aborted records. */
 export function hasMoved(page: Pick<GroupPage, "held">, from: readonly Held[]): boolean {
   const before = new Map(from.map((one) => [keyOf(one), one.next]));

@@ -13,7 +13,7 @@ import type { HttpAnswer } from "../http/message.ts";
 import { codes, doubted, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import { GroupMember, type Held } from "./group-member.ts";
-import { againMs, hasMoved, readGroupPage, type GroupPage } from "./group-page.ts";
+import { againMs, hasMoved, readGroupPage, watchForEnd, type GroupPage } from "./group-page.ts";
 import { placeAgain, placeNew } from "./group-start.ts";
 import { followingConsistency } from "./session.ts";
 import { takeGroupTurn, weightOfJoin, weightOfPartitions } from "./heavy-requests.ts";
@@ -130,8 +130,7 @@ class GroupPolling {
   async #read(): Promise<Refusal | null> {
     const { maxRecords = 500, maxBytes = 1_048_576, decode, as } = this.#poll;
     const consistency = await followingConsistency(this.#call, this.#member.assignment);
-    /** Sum of the ends that the first page saw. Behind a steady writer the lag may never be 0, and the session would run out. */
-    let ends: number | null = null;
+    const isAtEnd = watchForEnd();
     for (;;) {
       const { missing, heartbeatMs } = this.#member;
       const waitMsMax = missing.length > 0 ? againMs : heartbeatMs;
@@ -162,10 +161,7 @@ class GroupPolling {
         continue;
       }
       const isFull = this.#records.length >= maxRecords || this.#bytes >= maxBytes;
-      if (page.records.length === 0 || isFull || page.lag === 0) return null;
-      const reached = page.held.reduce((sum, { next }) => sum + next, 0);
-      ends ??= reached + page.lag;
-      if (reached >= ends) return null;
+      if (isFull || isAtEnd(page)) return null;
       if (typeof as !== "string") await this.#call.step();
     }
   }

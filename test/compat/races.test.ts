@@ -216,3 +216,24 @@ test("nor does one that joins while it is deleted", async () => {
   await own.ask("DELETE ");
   expect(await groupOf("late")).toMatchObject({ members: [] });
 }, 30_000);
+
+test("a page of decoded records ends where the log did at its first read, not after a writer", async () => {
+  const avro = typeOf("avro");
+  const write = (value: number) =>
+    ask("POST /topics/chased", { value_schema: '"int"', records: [{ value }] }, avro);
+  await cluster.createTopic("chased");
+  await write(0);
+  const own = await instance("chased", { format: "avro" });
+  await own.ask("POST /assignments", { partitions: [{ topic: "chased", partition: 0 }] });
+  const fetch = broker.records.fetch.bind(broker.records);
+  let written = 0;
+  // As where partitions are read at other nodes: a record comes between a read and the answer.
+  spyOn(broker.records, "fetch").mockImplementation(async (request) => {
+    const fetched = granted(await fetch(request));
+    if (request.positions[0].topic !== "chased" || written === 20) return fetched;
+    await write(++written);
+    const end = { highWatermark: written + 1, lastStableOffset: written + 1 };
+    return { ...fetched, partitions: [{ ...fetched.partitions[0], ...end }] };
+  });
+  expect(await own.values()).toEqual([0, 1]);
+}, 30_000);

@@ -6,7 +6,7 @@
 import { granted, refuse, type Refusal } from "../../../../src/errors.ts";
 import type { RecordView } from "../../../../src/records/record-iterator.ts";
 import type { Held } from "../../group-member.ts";
-import { readGroupPage, type GroupPage } from "../../group-page.ts";
+import { readGroupPage, watchForEnd, type GroupPage } from "../../group-page.ts";
 import type { RouteContext } from "../../route-context.ts";
 import type { Place } from "./json-body.ts";
 import { keyOf } from "./places.ts";
@@ -41,6 +41,7 @@ export type RecordPage = Pick<GroupPage, "records" | "held" | "refused">;
 /** Throws a Fault where nothing could be read; a partition that cannot is among `refused`. */
 export async function readRecordPage(http: RouteContext, wanted: PageWanted): Promise<RecordPage> {
   const records: string[] = [];
+  const isAtEnd = watchForEnd();
   // One slice of the Worker's time may decode a single record.
   for (let rest = { ...wanted, maxRecords: pageRecordsMax }; ;) {
     const part = await readPart(http, rest);
@@ -49,7 +50,7 @@ export async function readRecordPage(http: RouteContext, wanted: PageWanted): Pr
     const { held, refused } = part;
     const [maxBytes, maxRecords] = [rest.maxBytes - part.bytes, pageRecordsMax - records.length];
     const isFull = part.full || maxBytes <= 0 || maxRecords === 0;
-    const isOver = part.records.length === 0 || part.lag === 0 || refused.length > 0;
+    const isOver = refused.length > 0 || isAtEnd(part);
     if (!wanted.form.decode || isFull || isOver) return { records, held, refused };
     rest = { ...rest, held, maxBytes, maxRecords, waitMs: 0 };
   }
