@@ -331,7 +331,11 @@ export class GroupMember {
 
   /** Assigned partitions whose position is not known yet. */
   get missing(): readonly OfTopic<number>[] {
-    return without(this.#assigned, this.#held.map(keyOf));
+    return this.assignedBut(this.#held);
+  }
+
+  assignedBut(some: readonly Held[]): readonly OfTopic<number>[] {
+    return without(this.#assigned, some.map(keyOf));
   }
 
   /** Reading begins or goes on there. */

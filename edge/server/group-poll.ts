@@ -88,7 +88,7 @@ class GroupPolling {
   readonly wait: LongPoll;
   readonly #records: string[] = [];
   #bytes = 0;
-  #lag = 0;
+  #lastPage: Pick<GroupPage, "held" | "lag"> = { held: [], lag: 0 };
   /** A position has moved beside a partition that cannot be read. */
   #hasMoved = false;
 
@@ -111,12 +111,15 @@ class GroupPolling {
   }
 
   answer(): string {
-    const { token, assignment, heartbeatMs, gaps, missing } = this.#member;
+    const { token, assignment, heartbeatMs, gaps } = this.#member;
+    const { held, lag } = this.#lastPage;
+    // Each counts as one record: else a loop that polls until the lag is 0 would end before theirs.
+    const unread = this.#member.assignedBut(held).flatMap(({ partitions }) => partitions);
     const rest = {
       token,
       assignment,
       heartbeatMs,
-      lag: missing.reduce((lag, { partitions }) => lag + partitions.length, this.#lag),
+      lag: lag + unread.length,
       ...(gaps.length > 0 && { gaps }),
     };
     return `{"records":[${this.#records.join(",")}],${JSON.stringify(rest).slice(1)}\n`;
@@ -170,7 +173,7 @@ class GroupPolling {
     this.#records.push(...records);
     this.#call.services.metrics.recordsRead += records.length;
     this.#bytes += bytes;
-    this.#lag = lag;
+    this.#lastPage = { held, lag };
     this.#member.place(held);
     // A caller who lists what is done cannot name these, and would be put back before the same aborted records for ever.
     if (skipped.length > 0)
@@ -190,16 +193,14 @@ class GroupPolling {
       const failed = await placeAgain(this.#call, this.#member, { held, refusal });
       if (failed !== null) return failed;
     }
-    const unread = refused.filter(({ refusal }) => refusal.code !== "offset_out_of_range");
-    if (unread.length === 0) return "placed";
-    // Else a loop that polls until the lag is 0 would end before their records.
-    this.#lag += unread.length;
+    const other = refused.find(({ refusal }) => refusal.code !== "offset_out_of_range");
+    if (other === undefined) return "placed";
     if (this.#records.length > 0) return null;
     if (hasMoved(page, before) || this.#member.gaps.length > gapsBefore) {
       this.#hasMoved = true;
       return null;
     }
-    const [{ refusal, held }] = unread;
+    const { refusal, held } = other;
     const { retryable } = codes[refusal.code];
     if (retryable && this.#left > 0)
       await pause(this.#call.services.world, againMs, this.wait.signal);
