@@ -9,9 +9,9 @@ import { assert } from "../assert.ts";
 import { privateSlice } from "../bytes/slab-pool.ts";
 import type { SlabPool } from "../bytes/slab.ts";
 import { controllerLogId, type Controller } from "../cluster/controller.ts";
-import { refuse, refusalOf, type Done, type Refusal } from "../errors.ts";
+import { refuse, refusalOf, type Refusal } from "../errors.ts";
 import type { AppendOutcome } from "../partition/append.ts";
-import { barrierMs, type Partition } from "../partition/partition.ts";
+import type { Partition } from "../partition/partition.ts";
 import type { Partitions } from "../partition/partitions.ts";
 import type { FetchedBatches } from "../partition/reader.ts";
 import type { PartitionReport } from "../partition/report.ts";
@@ -118,11 +118,10 @@ export class PartitionServer {
     let question = verb.question(head, verb.name);
     const partition = await this.#addressed(head);
     if ("ok" in partition) return { head: partition };
-    if (reads.has(verb) && this.#needsMajority(partition, head)) {
-      const confirmed = await this.#askMajority(partition);
-      if (!confirmed.ok) return { head: confirmed };
-      question = { ...question, consistency: "leader" };
-    }
+    // After a pause it may have been deposed long ago, and a node without a replica tells its answer's age as 0.
+    const { marks } = this.#parts.logs.regions;
+    if (reads.has(verb) && !isForAnyReplica(head) && !marks.isSurelyLed(partition.replica))
+      question = { ...question, consistency: "linearizable" };
     // The door that let it in has seen nothing of its work.
     const waiting =
       verb === verbs.coordinate ? this.#parts.slices.take({ address: String(from), signal }) : null;
@@ -138,23 +137,6 @@ export class PartitionServer {
       body: batches,
       release,
     };
-  }
-
-  /** After a pause it may have been deposed long ago, and a node without a replica tells its answer's age as 0. */
-  #needsMajority({ replica }: Partition, head: unknown): boolean {
-    if (isForAnyReplica(head)) return false;
-    const isStrict = fieldsOf(head)["consistency"] === "linearizable";
-    return isStrict || !this.#parts.logs.regions.marks.isSurelyLed(replica);
-  }
-
-  /** Ends when this node steps down: the asker may reach a successor that this node does not. */
-  #askMajority(partition: Partition): Promise<Done> {
-    const { logId, replica } = partition;
-    const { promise, resolve } = Promise.withResolvers<Done>();
-    const stopHearing = partition.onAdvance(() => {
-      if (!partition.isConfirmedLeader) resolve(this.#notLed(logId, replica.role.leaderId));
-    });
-    return Promise.race([replica.readBarrier(barrierMs), promise]).finally(stopHearing);
   }
 
   /** A log's leader, after a wait for its election. The replica here is opened: so begins a new log's first one. */

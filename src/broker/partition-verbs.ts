@@ -188,8 +188,8 @@ export const verbs = {
       return isCommitted() ? { ok: true } : deposed(replica.logId);
     },
   }),
-  /** offset -1: there is none. */
-  findRecord: row<SoughtRecord, Ok<FoundRecord>>({
+  /** offset -1: there is none. `consistency` does not travel: a leader in doubt sets it. */
+  findRecord: row<SoughtRecord & { readonly consistency?: ReadConsistency }, Ok<FoundRecord>>({
     name: "find-record",
     question: (head, name) =>
       "offset" in fieldsOf(head)
@@ -197,7 +197,9 @@ export const verbs = {
         : shape({ timestamp: number })(head, name),
     answer: shape({ ok: yes, offset, timestamp: number }),
     repeatable: always,
-    run: async (partition, sought) => {
+    run: async (partition, { consistency, ...sought }) => {
+      const led = consistency === undefined ? null : await partition.leaderBounds(consistency);
+      if (led !== null && "ok" in led) return led;
       const found = await partition.findRecord(sought);
       if (found !== null && "ok" in found) return found;
       return { ok: true, offset: -1, timestamp: -1, ...found };

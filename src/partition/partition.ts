@@ -85,7 +85,7 @@ export interface PartitionOptions {
 }
 
 /** How long a read waits for a majority's word that this node leads, ms. */
-export const barrierMs = 10_000;
+const barrierMs = 10_000;
 /** Kafka's default of replica.lag.time.max.ms. */
 const lagMsDefault = 30_000;
 
@@ -245,7 +245,7 @@ export class Partition {
   leaderBounds(
     consistency?: ReadConsistency,
   ): PartitionBounds | Promise<PartitionBounds | Refusal> {
-    if (consistency === "linearizable") return this.#behindBarrier(() => this.bounds());
+    if (consistency === "linearizable") return this.#linearizable(() => this.bounds());
     if (isLoaded(this.replica)) return this.bounds();
     return this.#load().then((refusal) => refusal ?? this.bounds());
   }
@@ -325,7 +325,7 @@ export class Partition {
   fetch(from: LogFetch): FetchedBatches | Refusal | Promise<FetchedBatches | Refusal> {
     const { offset, consistency } = from;
     const reader = from.isolation === "uncommitted" ? this.#reader : this.#committed;
-    if (consistency === "linearizable") return this.#behindBarrier(() => reader.fetch(from));
+    if (consistency === "linearizable") return this.#linearizable(() => reader.fetch(from));
     // Only the state knows whether the tier has it.
     if (offset < this.replica.logStart.offset && !isLoaded(this.replica))
       return this.#load().then((refusal) => refusal ?? reader.fetch(from));
@@ -461,9 +461,27 @@ export class Partition {
     return fault?.code === "storage_failed" ? refusalOf(fault) : null;
   }
 
-  async #behindBarrier<T>(read: () => T | Promise<T>): Promise<T | Refusal> {
-    const barrier = await this.replica.readBarrier(barrierMs);
+  async #behindBarrier<T>(
+    read: () => T | Promise<T>,
+    passing = this.replica.readBarrier(barrierMs),
+  ): Promise<T | Refusal> {
+    const barrier = await passing;
     return barrier.ok ? await read() : barrier;
+  }
+
+  /** A leader's barrier ends when it steps down: the reader may reach a successor that this node does not. */
+  #linearizable<T>(read: () => T | Promise<T>): Promise<T | Refusal> {
+    if (!this.isConfirmedLeader) return this.#behindBarrier(read);
+    const { promise, resolve } = Promise.withResolvers<Done>();
+    const stopHearing = this.onAdvance(() => {
+      if (this.isConfirmedLeader) return;
+      const members = { leader: this.replica.role.leaderId };
+      resolve(
+        refuse("not_leader_or_follower", "Cannot read: the term ended meanwhile", { members }),
+      );
+    });
+    const passing = Promise.race([this.replica.readBarrier(barrierMs), promise]);
+    return this.#behindBarrier(read, passing.finally(stopHearing));
   }
 
   async #settleDoubt(ruling: Ruling & { readonly isUnderWay: boolean }): Promise<Done> {

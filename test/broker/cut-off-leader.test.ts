@@ -4,7 +4,7 @@ import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { PeerCalls } from "../../src/broker/peer-calls.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
-import { at, fetchOf } from "./requests.ts";
+import { at, fetchOf, now, produce, stamped } from "./requests.ts";
 
 setDefaultTimeout(30_000);
 
@@ -118,4 +118,16 @@ test("where no majority is left, a search still waits at the node that it asks",
   using asked = spyOn(PeerCalls.prototype, "ask");
   expect(await cluster.until(cluster.read(4, "t"), 20_000)).toBe("not_leader_or_follower");
   expect(asked.mock.calls.filter(([, , { to }]) => to === 1).length).toBeLessThan(20);
+});
+
+test("a search by time takes no word of a leader that nobody hears", async () => {
+  const cluster = await started();
+  cluster.network.isolate(1, [2, 3]);
+  await cluster.eventually("a successor", () => cluster.leaderOf("t")?.nodeId !== 1);
+  const later = produce("t", stamped(now + 1_000));
+  await cluster.until(cluster.leaderOf("t")!.broker.records.produce(later));
+  expect(cluster.broker(1).cluster.leaderIdOf("t", 0)).toBe(1);
+  const sought = [{ topic: "t", partition: 0, at: { timestamp: now + 1_000 } }];
+  const found = await cluster.until(cluster.broker(4).records.listOffsets(sought));
+  expect(found).toMatchObject([{ offset: 1 }]);
 });

@@ -68,7 +68,7 @@ test("a node that is cut off says nothing instead of what it has, and everything
   );
   must(await cluster.until(cluster.append(follower.nodeId, "t", ["d"])));
   const outcome = await cluster.until(leader.broker.records.reach("t", upTo(4), undefined));
-  expect(outcome).toMatchObject({ ok: false, code: "request_timed_out" });
+  expect(outcome).toMatchObject({ ok: false, code: "not_leader_or_follower" });
   cluster.network.heal();
   const reads = await cluster.until(leader.broker.records.reach("t", upTo(4), "local"));
   const consistency = reads as "local" | "linearizable";
