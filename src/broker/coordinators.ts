@@ -296,6 +296,7 @@ export async function askEveryCoordinator<Answer extends { readonly ok: true }>(
       // A list wakes the unused coordinators, and librdkafka does not repeat one that is refused.
       if (where === "here" && !log.finder.checkReach())
         await log.finder.find(findMs, { skipsOffline: true });
+      if (scope === "here") await awaitOwnElection(log);
       const one = await askCoordinator(log, { request, changesNothing: true }, where);
       if (one.ok || where !== "here" || one.code !== "not_leader_or_follower") return one;
       if (scope === "own" || log.finder.checkReach()) return null;
@@ -307,6 +308,14 @@ export async function askEveryCoordinator<Answer extends { readonly ok: true }>(
   );
   const own = told.filter((one) => one !== null);
   return own.find((one) => !one.ok) ?? (own as Answer[]);
+}
+
+/** A candidate that asks around hears of the former leader from who has not voted yet. It must not leave its part to that one,
+ *  which leaves it to the candidate. A replica that hears nothing, as behind a bad disk, goes by the others' word after all. */
+async function awaitOwnElection({ here, finder, isLedHere }: PartitionLog): Promise<void> {
+  if (here === null || isLedHere || !finder.checkReach()) return;
+  if (here.leads || here.replica.role.leaderId === 0)
+    await here.replica.leader(findMs).catch(() => null);
 }
 
 /** String.hashCode(), by which Kafka places groups. */

@@ -134,4 +134,11 @@ export const groupMutants: readonly Mutant[] = [
     replace: "",
     test: "test/groups/poll.test.ts",
   },
+  {
+    id: "a candidate leaves its part of a list to the former leader",
+    file: "src/broker/coordinators.ts",
+    find: 'if (scope === "here") await awaitOwnElection(log);',
+    replace: "",
+    test: "test/broker/moving-lists.test.ts",
+  },
 ];
