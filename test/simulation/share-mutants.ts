@@ -83,4 +83,11 @@ export const shareMutants: readonly Mutant[] = [
     replace: "",
     test: "test/shares/state.test.ts",
   },
+  {
+    id: "shares: a deposed leader waits for its coordinator",
+    file: "src/broker/shares/saved-state.ts",
+    find: "if (!isLed()) return deposed;",
+    replace: "",
+    test: "test/shares/deposed-leader.test.ts",
+  },
 ];

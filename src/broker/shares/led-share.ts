@@ -25,7 +25,7 @@ import { writeDeadLetters, type LetterParts } from "./dead-letters.ts";
 import { endAtFirstLease } from "./known-groups.ts";
 import { LeaseLine } from "./lease-line.ts";
 import type { RecordRoom } from "./record-room.ts";
-import { askState, StateWriter } from "./saved-state.ts";
+import { askWhileLed, StateWriter } from "./saved-state.ts";
 import { returnsOf, type Counted, type Demand, type Taken } from "./share-calls.ts";
 import { Taking } from "./taking.ts";
 
@@ -83,7 +83,7 @@ export async function openShare(parts: LedParts, whose: Whose): Promise<LedShare
   const isLed = (): boolean => leadsIn(log, here, leaderEpoch);
   const of = { groupId, topicId, partition, leaderEpoch, isConfirmed: false };
   const request = { kind: "open", ...of, endOffset: here.bounds().highWatermark } as const;
-  let opened = isLed() ? await askState(parts, request) : notLed;
+  let opened = isLed() ? await askWhileLed(parts, request, isLed) : notLed;
   if (!opened.ok && opened.code === "fenced_leader_epoch")
     opened = await openSetBack(parts, request, { here, isLed });
   if (!opened.ok) return opened;
@@ -102,7 +102,7 @@ async function openSetBack(
   { here, isLed }: { readonly here: Partition; readonly isLed: () => boolean },
 ): Promise<StateAnswer<"open">> {
   // Cuts nothing, and shows the state unless it is of a later term.
-  const uncut = await askState(parts, { ...request, endOffset: endAtFirstLease });
+  const uncut = await askWhileLed(parts, { ...request, endOffset: endAtFirstLease }, isLed);
   if (uncut.ok ? uncut.state === null : uncut.code !== "fenced_leader_epoch") return uncut;
   const state = uncut.ok ? uncut.state : null;
   const isLost =
@@ -116,7 +116,7 @@ async function openSetBack(
   );
   const endOffset = isLost && firstNew ? firstNew.offset : here.bounds().highWatermark;
   const refusedBy = uncut.ok ? eraOf(uncut.state!) : uncut.members?.refusedBy;
-  return await askState(parts, { ...request, isConfirmed: true, refusedBy, endOffset });
+  return await askWhileLed(parts, { ...request, isConfirmed: true, refusedBy, endOffset }, isLed);
 }
 
 function leadsIn(log: PartitionLog, here: Partition, term: number): boolean {
@@ -159,7 +159,8 @@ export class LedShare {
     this.#writer = new StateWriter({
       world: parts.world,
       partition: this.#partition,
-      write: (progress) => askState(parts, { kind: "write", ...fence, ...progress }),
+      write: (progress) =>
+        askWhileLed(parts, { kind: "write", ...fence, ...progress }, whose.isLed),
       saved: (answer) => this.hear(answer),
       fenced: () => this.drop(),
       isOver: () => this.#isOver,

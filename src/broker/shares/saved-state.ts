@@ -7,12 +7,15 @@ import { doubted, granted, refuse, type Refusal } from "../../errors.ts";
 import type { SharePartition } from "../../shares/share-partition.ts";
 import { merged, type SavedProgress } from "../../shares/state-batches.ts";
 import type { Crowding, StateAnswer, StateKind, StateRequest } from "../../shares/state-machine.ts";
-import type { World } from "../../world.ts";
+import { within, type World } from "../../world.ts";
 import { logOf, shareStateTopic, type CoordinatorsParts } from "../coordinators.ts";
 import { verbs } from "../partition-verbs.ts";
 
 /** After a write that failed, ms. */
 const retryMs = 1_000;
+/** How often a leader that waits for its coordinator looks whether it still leads, ms. */
+const lookMs = 1_000;
+const deposed = refuse("not_leader_or_follower", "The leader changed before the state was saved");
 
 /** The topic is made at its first use. */
 export async function askState<K extends StateKind>(
@@ -29,6 +32,21 @@ export async function askState<K extends StateKind>(
   if (answer.ok || answer.code !== "not_leader_or_follower") return answer;
   // Whoever hears that one looks for the leader of his own partition.
   return refuse("coordinator_not_available", answer.detail, { sideEffects: answer.sideEffects });
+}
+
+/** askState() of a partition's leader. One that is cut off would seek the coordinator for 10 s, and the worker who waits for it
+ *  leases from no other partition meanwhile. A prompt answer counts in any case: most leaders leave by a handover. */
+export async function askWhileLed<K extends StateKind>(
+  parts: CoordinatorsParts,
+  request: StateRequest<K>,
+  isLed: () => boolean,
+): Promise<StateAnswer<K>> {
+  const asking = askState(parts, request);
+  for (;;) {
+    const answer = await within(parts.world, lookMs, asking);
+    if (answer !== undefined) return answer;
+    if (!isLed()) return deposed;
+  }
 }
 
 /** Their ids. Partition 0 decides, as at the coordinator: a reset that met a deletion leaves only the partitions that it named.
