@@ -480,6 +480,8 @@ export interface ClusterVerbs extends PlacementVerbs, MaintenanceVerbs {
   reaches(nodeId: number): boolean;
   /** It reaches no majority of the controller's voters: the nodes that seem down may be the cluster. */
   isInMinority(): boolean;
+  /** Node ids of the peers that are heard here, and say that they reach fewer than most of the nodes that this one reaches. */
+  strandedPeers(): readonly number[];
   /** Its disk takes no writes, and fit nodes that hear it can change the metadata without it: what it knows may grow old for ever. */
   mayFallBehind(): boolean;
   /** This node is no member any more, by its own metadata. It hears no news. */

@@ -176,6 +176,12 @@ export class ClusterView {
     return !this.#reachesMost(this.#controllerVoters);
   }
 
+  strandedPeers(): readonly number[] {
+    const heard = this.#parts.host.peers().filter(({ live }) => live);
+    const most = majorityOf(heard.length + 1);
+    return idsOf(heard.filter(({ reachedCount = Infinity }) => reachedCount + 1 < most));
+  }
+
   mayFallBehind(): boolean {
     const { journal, host } = this.#parts;
     const { state, isStopped, oldestFlushMs } = journal.health();

@@ -115,6 +115,7 @@ export function clusterVerbs(parts: BrokerParts): ClusterVerbs {
     nodes: () => cluster.nodes(),
     reaches,
     isInMinority: () => cluster.isInMinority(),
+    strandedPeers: () => cluster.strandedPeers(),
     mayFallBehind: () => cluster.mayFallBehind(),
     isRemoved: () => controller.state.removedNodes.has(parts.nodeId),
     needs: (nodeIds) => cluster.needs(nodeIds),

@@ -84,9 +84,14 @@ export class Drivers {
   #reached(): readonly number[] {
     const { broker, security } = this.#parts;
     // A held node is heard, but lacks new topics and subscriptions, and lets no owner read.
+    const isHeld = (nodeId: number): boolean => security.diskHold?.holds(nodeId) === true;
+    // A stranded one reaches few leaders, and those who do not hear it may leave its share to this node.
+    const stranded = broker.cluster.strandedPeers();
     const nodes = broker.cluster
       .nodes()
-      .filter(({ nodeId, state }) => state === "up" && security.diskHold?.holds(nodeId) !== true);
+      .filter(
+        ({ nodeId, state }) => state === "up" && !isHeld(nodeId) && !stranded.includes(nodeId),
+      );
     const staying = nodes.filter(({ maintenance }) => maintenance === "none");
     const ids = (staying.length > 0 ? staying : nodes).map(({ nodeId }) => nodeId);
     return ids.length > 0 ? ids : [this.#nodeId];

@@ -1,4 +1,4 @@
-// Subscriptions whose node has a disk that has failed, so that it hears of no more changes, or is full.
+// Subscriptions whose node has a disk that has failed, so that it hears of no more changes, or is full; or is cut off.
 
 import { expect, spyOn, test } from "bun:test";
 import { anonymous, callerOf } from "../../src/authorize.ts";
@@ -64,6 +64,21 @@ test("a node that its disk keeps behind leaves its subscriptions to the others",
   for (const name of names) await cluster.until(subscribe(push, name));
   await world.run(10_000);
   expect([...served].sort()).toEqual(names);
+}, 30_000);
+
+test("so does one that is cut off from most nodes, also to a node that still hears it", async () => {
+  await loadShares();
+  const cluster = await BrokerCluster.of(4);
+  using send = spyOn(Outbound.prototype, "send");
+  send.mockResolvedValue({ status: 204, headers: {}, text: "" });
+  const [push] = [1, 2, 3, 4].map((nodeId) => pushAt(cluster, nodeId));
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas: [[2, 3, 4]] })));
+  // For "d", node 1 ranks first and node 4 second.
+  await cluster.until(subscribe(push, "d"));
+  for (const nodeId of [2, 3]) cluster.network.cut(1, nodeId);
+  must(await cluster.until(cluster.append(4, "t", ["a"])));
+  await cluster.world.run(15_000);
+  expect(send).toHaveBeenCalled();
 }, 30_000);
 
 test("one that stands still for a full disk says so", async () => {
