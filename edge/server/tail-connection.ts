@@ -8,6 +8,7 @@
 // waits for it. Left to others: what there is to send (tail-reader.ts, live-feed.ts), the socket (../http).
 
 import { refusalOf } from "../../src/errors.ts";
+import { waitOutDebt } from "../../src/security/debt.ts";
 import type { Member } from "../../src/sockets/crowd.ts";
 import { headerNames, tailTimes } from "../contract/names.ts";
 import { readCursor, type Position } from "../../src/records/cursor.ts";
@@ -130,20 +131,22 @@ export class TailConnection implements Subscriber, Member {
     this.#line.send(events);
   }
 
-  #charge(bytes: number, waitedMs = 0): void {
-    const { security, world } = this.#services;
-    const debtMs = security.quotas.charge(this.#caller, "consumer_byte_rate", bytes);
-    this.#isThrottled = debtMs > 0;
-    if (debtMs === 0) return;
-    if (waitedMs > 0 && waitedMs % tailTimes.commentMs === 0 && this.#line.hasRoom())
-      this.#send({ bytes: stillHere, records: 0, id: this.#reader?.id ?? this.#id });
-    // A long debt is looked at again each second: the quota may be raised.
-    world.setTimer(Math.min(debtMs, 1_000), () => {
-      if (this.#isOver) return;
-      if (debtMs > 1_000) this.#charge(0, waitedMs + 1_000);
-      else this.#isThrottled = false;
-      this.flow();
-    });
+  #charge(bytes: number): void {
+    this.#isThrottled = this.#debtMs(bytes) > 0;
+    if (this.#isThrottled) void this.#flowAfterDebt();
+  }
+
+  #debtMs(bytes = 0): number {
+    return this.#services.security.quotas.charge(this.#caller, "consumer_byte_rate", bytes);
+  }
+
+  async #flowAfterDebt(): Promise<void> {
+    const waits = waitOutDebt(this.#services.world, () => this.#debtMs(), this.#leaving.signal);
+    for await (const waitedMs of waits)
+      if (waitedMs % tailTimes.commentMs === 0 && this.#line.hasRoom())
+        this.#send({ bytes: stillHere, records: 0, id: this.#reader?.id ?? this.#id });
+    this.#isThrottled = false;
+    this.flow();
   }
 
   #fallBehind(): void {

@@ -4,6 +4,7 @@
 // (wherever they are known).
 
 import { refuse, type Refusal } from "../../src/errors.ts";
+import { waitOutDebt } from "../../src/security/debt.ts";
 import type { RateName } from "../../src/security/quota-table.ts";
 import { sleep } from "../../src/world.ts";
 import type { HttpAnswer } from "../http/message.ts";
@@ -55,14 +56,12 @@ export async function payDebt(call: RouteContext, rate: RateName): Promise<void>
   for await (const _ of waitInDebt(call, rate));
 }
 
-/** payDebt() for who gives signs of life: after each second that leaves a debt, the ms waited so far. The quota may be raised meanwhile. */
+/** payDebt() for who gives signs of life: after each second that leaves a debt, the ms waited so far. */
 export async function* waitInDebt(call: RouteContext, rate: RateName): AsyncGenerator<number> {
-  for (let [leftMs, waitedMs] = [call.charge(rate, 0), 0]; leftMs > 0; waitedMs += delayMsMax) {
-    if (call.services.closing.aborted || call.context.request.signal.aborted) return;
-    if (waitedMs > 0) yield waitedMs;
-    await sleep(call.services.world, Math.min(leftMs, delayMsMax));
-    leftMs = Math.min(leftMs - delayMsMax, call.charge(rate, 0));
-  }
+  if (call.charge(rate, 0) === 0) return;
+  const { world, closing } = call.services;
+  const debtMs = () => (closing.aborted ? 0 : call.charge(rate, 0));
+  yield* waitOutDebt(world, debtMs, call.context.request.signal);
 }
 
 /** Of the route's topic; 0: it is not there. */

@@ -14,6 +14,7 @@ import {
   type Settlement,
 } from "../broker/shares.ts";
 import { granted } from "../errors.ts";
+import { waitOutDebt } from "../security/debt.ts";
 import { callerFor } from "../security/owners.ts";
 import type { Security } from "../security/security.ts";
 import { Semaphore } from "../semaphore.ts";
@@ -58,7 +59,7 @@ const turnBytes = 262_144;
 const leaseMs = { min: 6_000, forEach: 10 } as const;
 /** Deliveries that wait for another attempt without a lane. */
 const restingMax = 64;
-const waitMs = { busy: 1_000, idle: 600_000, afterFault: 1_000, inDebt: 1_000 } as const;
+const waitMs = { busy: 1_000, idle: 600_000, afterFault: 1_000 } as const;
 
 export class Driver {
   readonly subscription: Subscription;
@@ -159,22 +160,13 @@ export class Driver {
   }
 
   async #room(): Promise<void> {
-    const { load } = this.#parts;
+    const { world, security, load } = this.#parts;
     const heldMax = this.subscription.settings.concurrency + restingMax;
     while (this.#deliveries.size >= (load.isCrowded ? 1 : heldMax))
       await new Promise<void>((resolve) => (this.#onEnded = resolve));
     await this.#lanes.run(() => Promise.resolve());
-    await this.#payDebt();
-  }
-
-  /** That of now, which the owner's other readers cannot prolong. The quota may be raised meanwhile. */
-  async #payDebt(): Promise<void> {
-    const { world, security } = this.#parts;
     const debtMs = () => security.quotas.charge(this.#owner, "consumer_byte_rate", 0);
-    for (let leftMs = debtMs(); leftMs > 0 && !this.#stop.signal.aborted;) {
-      await pause(world, Math.min(leftMs, waitMs.inDebt), this.#stop.signal);
-      leftMs = Math.min(leftMs - waitMs.inDebt, debtMs());
-    }
+    for await (const _ of waitOutDebt(world, debtMs, this.#stop.signal));
   }
 
   get #leaseMs(): number {
