@@ -28,7 +28,16 @@ export interface Topic {
   readonly internal: boolean;
   /** When `restore --keep-id` made it, ms since the epoch. */
   readonly restoredAt?: number;
+  /** Absent: it may lie anywhere. Told also to who may not see its configs. */
+  readonly restriction?: Restriction;
   readonly configs: Readonly<Record<string, string>>;
+}
+
+/** A topic's `placement.only`. */
+export interface Restriction {
+  readonly regions: readonly string[];
+  /** false: it is the cluster's default. */
+  readonly isOwn: boolean;
 }
 
 export interface TopicConfig {

@@ -44,6 +44,7 @@ export type {
   ListOptions,
   Partition,
   PartitionOffset,
+  Restriction,
   Topic,
   TopicConfig,
   TopicOptions,

@@ -220,9 +220,13 @@ const topic = answer(
     replicationFactor: { type: "integer", minimum: 1 },
     internal: { type: "boolean" },
     restoredAt: { type: "integer", description: "When `restore --keep-id` made it, ms" },
+    restriction: answer({
+      regions: { type: "array", items: text, description: "Its placement.only, unless `all`" },
+      isOwn: { type: "boolean", description: "false: it is the cluster's default" },
+    }),
     configs: { type: "object", additionalProperties: text },
   },
-  ["restoredAt"],
+  ["restoredAt", "restriction"],
 );
 
 const config = answer({

@@ -9,6 +9,7 @@ import type {
   SeenOffset,
   TopicDescription,
 } from "../../src/broker/broker.ts";
+import { restrictionOf } from "../../src/derived-placement.ts";
 import { checkTopicConfigs } from "../../src/cluster/topic-settings.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
@@ -224,7 +225,9 @@ function topicJson(call: RouteContext, topic: TopicDescription): unknown {
   const { name, topicId, partitions, replicationFactor, internal, restoredAt, configs } = topic;
   const shown = call.may("describe_configs", { type: "topic", name }) ? configs : [];
   const values = Object.fromEntries(shown.map((config) => [config.name, config.value]));
-  return { name, topicId, partitions, replicationFactor, internal, restoredAt, configs: values };
+  const facts = { name, topicId, partitions, replicationFactor, internal, restoredAt };
+  // Whoever may read the records must know where their copies may lie.
+  return { ...facts, restriction: restrictionOf(configs), configs: values };
 }
 
 function answerTopic(call: RouteContext, outcome: TopicDescription | Refusal): HttpAnswer {

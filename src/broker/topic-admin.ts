@@ -79,10 +79,12 @@ export interface TopicAdminParts {
   readonly isRecovering: () => boolean;
 }
 
+type Written = TopicView | Refusal;
+
 export class TopicAdmin {
   readonly #parts: TopicAdminParts;
   /** Automatic creations under way, by name. */
-  readonly #creating = new Map<string, Promise<TopicView | Refusal>>();
+  readonly #creating = new Map<string, Promise<Written>>();
   /** Internal topics that are being made, by name. */
   readonly #making = new Map<string, Promise<Topic | Refusal>>();
   readonly #proposed = new ProposedLoads();
@@ -242,8 +244,8 @@ export class TopicAdmin {
       : changed;
   }
 
-  /** The value itself when the topic is there. */
-  forWrite(name: string, mayCreate = true): TopicView | Refusal | Promise<TopicView | Refusal> {
+  /** The value itself when the topic is there. `configs`: of one that is made. */
+  forWrite(name: string, mayCreate = true, configs?: ConfigValues): Written | Promise<Written> {
     const topic = this.#parts.topics.byName(name);
     if (topic !== null) return topic.view;
     // Nobody else's wait says that this very call created the topic.
@@ -252,7 +254,7 @@ export class TopicAdmin {
       return underWay.then((view) => ("ok" in view ? view : { ...view, created: false }));
     if (!mayCreate || !this.#parts.settings.autoCreateTopics || isInternalTopic(name))
       return this.#lookFor(name).then((found) => ("ok" in found ? found : found.view));
-    const creating = this.#createForWrite(name).finally(() => this.#creating.delete(name));
+    const creating = this.#createForWrite(name, configs).finally(() => this.#creating.delete(name));
     this.#creating.set(name, creating);
     return creating;
   }
@@ -302,9 +304,9 @@ export class TopicAdmin {
   }
 
   /** Another creation may be faster, and a deletion faster still. */
-  async #createForWrite(name: string): Promise<TopicView | Refusal> {
+  async #createForWrite(name: string, configs?: ConfigValues): Promise<Written> {
     for (let tries = 0; tries < createTriesMax; tries += 1) {
-      const created = await this.#create({ name, ...shapeForWrite(name) });
+      const created = await this.#create({ name, configs, ...shapeForWrite(name) });
       if (!("ok" in created)) return { ...created.view, created: true };
       const topic = this.#parts.topics.byName(name);
       if (topic !== null) return topic.view;

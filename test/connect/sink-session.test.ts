@@ -8,7 +8,8 @@ import type { ConnectorSpec } from "../../src/connect/connector-spec.ts";
 import { searchSink } from "../../src/connect/connectors/search/search.ts";
 import { sqlSink } from "../../src/connect/connectors/sql/sink.ts";
 import { RetriableError } from "../../src/connect/plugin.ts";
-import { assign, describe } from "../../src/connect/runtime/assignment.ts";
+import { assign } from "../../src/connect/runtime/assignment.ts";
+import { findTopics } from "../../src/jobs/derived-topics.ts";
 import { run, transient } from "../../src/connect/runtime/connector-job.ts";
 import { groupOffsets } from "../../src/connect/runtime/offsets.ts";
 import type { Task } from "../../src/jobs/task.ts";
@@ -118,7 +119,7 @@ test("ends are not taken from a node that has not heard the partition's leader",
   using _ = spyOn(client.admin, "listPartitions").mockResolvedValue([
     { ...told, highWatermark: 0 },
   ]);
-  const of = { topics: await describe(client, ["away-dead"]), reset: "latest" } as const;
+  const of = { topics: await findTopics(client, ["away-dead"]), reset: "latest" } as const;
   const places = await assign(client, { name: "away", task: { index: 0, count: 1 } }, of);
   expect(places).toMatchObject([{ offset: 1, end: 1 }]);
   expect(await ask("deadLetterEnds", { name: "away", spec: specOf("away") })).toEqual([[1]]);
@@ -133,7 +134,7 @@ test("a task does not wait for the leader of another task's partition", async ()
   await cluster.createTopic("half", { partitions: 2, replicationFactor: 1 });
   await cluster.send("half", { partition: 0, value: "old" });
   const there = connect(cluster.node(await cluster.leaderOf("half", 0)).url);
-  const of = { topics: await describe(there, ["half"]), reset: "latest" } as const;
+  const of = { topics: await findTopics(there, ["half"]), reset: "latest" } as const;
   const placesOf = (index: number) =>
     assign(there, { name: "half", task: { index, count: 2 } }, of);
   const [{ partition: index }] = await placesOf(0);
@@ -177,7 +178,7 @@ test("a gap that a task cannot see while the leader is away fails it, and the ne
 test("a task is told the ends of more partitions than one request names", async () => {
   await broker.createTopic("wide", { partitions: 1_000 });
   await broker.send("wide", { partition: 999, value: "old" });
-  const of = { topics: await describe(client, ["wide"]), reset: "latest" } as const;
+  const of = { topics: await findTopics(client, ["wide"]), reset: "latest" } as const;
   const places = await assign(client, { name: "wide", task: { index: 0, count: 1 } }, of);
   expect(places).toHaveLength(1_000);
   expect(places.at(-1)).toMatchObject({ partition: 999, offset: 1 });

@@ -91,13 +91,15 @@ export class Queue {
     partitions = 1,
     configs = {},
     settings = {},
+    regions = [],
   }: {
     nodes?: number;
     partitions?: number;
     configs?: Record<string, string>;
     settings?: Record<string, string>;
+    regions?: string[];
   } = {}): Promise<Queue> {
-    const cluster = await BrokerCluster.of(nodes, { settings });
+    const cluster = await BrokerCluster.of(nodes, { settings, regions });
     await loadShares();
     const { topics } = cluster.broker(nodes);
     must(await cluster.until(topics.create({ name: topic, partitions, configs })));

@@ -6,14 +6,18 @@
 // record that the log has no more, or that is too large for the topic, leaves its headers alone.
 
 import { encodeUtf8 } from "../../bytes/unicode.ts";
+import { derivedConfigs, restrictionOf } from "../../derived-placement.ts";
 import { granted } from "../../errors.ts";
 import { batchBytes, type NewRecord } from "../../records/batch-builder.ts";
 import { batchHeaderBytes, nextOffsetAt } from "../../records/batch-layout.ts";
 import { letterHeaders } from "../../records/letter-headers.ts";
 import type { ReadRecord } from "../../records/record-iterator.ts";
 import type { DeadLetter } from "../../shares/share-partition.ts";
+import type { TopicView } from "../broker.ts";
+import type { CoordinatorsParts } from "../coordinators.ts";
 import type { BrokerParts } from "../local-broker.ts";
 import type { PartitionLog } from "../partition-log.ts";
+import { begunTopics } from "./saved-state.ts";
 import { recordsIn } from "./taking.ts";
 import { produceRecords } from "../produce-records.ts";
 
@@ -24,7 +28,7 @@ const batchBytesMax = 512 * 1024;
 /** What a record's offset and length take more in a long batch than alone, at most. */
 const slackBytes = 4;
 
-export type LetterParts = Pick<BrokerParts, "world" | "slabs" | "large" | "admin" | "producing">;
+export type LetterParts = CoordinatorsParts & Pick<BrokerParts, "slabs" | "large" | "producing">;
 
 export interface Origin {
   readonly groupId: string;
@@ -42,7 +46,7 @@ export async function writeDeadLetters(
   origin: Origin,
   letters: readonly DeadLetter[],
 ): Promise<number> {
-  const target = granted(await parts.admin.forWrite(origin.target));
+  const target = await targetOf(parts, origin);
   const roomBytes = Math.min(batchBytesMax, target.maxMessageBytes) - batchHeaderBytes;
   const timestamp = parts.world.now();
   const records: NewRecord[] = [];
@@ -61,6 +65,18 @@ export async function writeDeadLetters(
   const append = { topic: target.name, partition: origin.partition % target.partitions, records };
   granted(await produceRecords(parts, append, { timeoutMs, trusted: false }));
   return records.length;
+}
+
+/** One that is missing is placed for all that the group has begun: their letters will go there too. */
+async function targetOf(parts: LetterParts, { groupId, target }: Origin): Promise<TopicView> {
+  const { admin, topics } = parts;
+  const found = await admin.forWrite(target, false);
+  if (!("ok" in found) || found.code !== "unknown_topic_or_partition") return granted(found);
+  const inputs = [...(await begunTopics(parts, groupId))]
+    .flatMap((topicId) => topics.byId(topicId) ?? [])
+    .map((topic) => topics.describe(topic))
+    .map(({ name, configs }) => ({ name, restriction: restrictionOf(configs) }));
+  return granted(await admin.forWrite(target, true, derivedConfigs(target, inputs)));
 }
 
 interface Read {

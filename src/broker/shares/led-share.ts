@@ -19,7 +19,6 @@ import { endOf } from "../../shares/state-batches.ts";
 import type { Crowding, Place, StateAnswer, StateRequest } from "../../shares/state-machine.ts";
 import { eraOf, type Snapshot } from "../../shares/state-records.ts";
 import { sleep, type Timer } from "../../world.ts";
-import type { CoordinatorsParts } from "../coordinators.ts";
 import type { PartitionLog } from "../partition-log.ts";
 import { writeDeadLetters, type LetterParts } from "./dead-letters.ts";
 import { endAtFirstLease } from "./known-groups.ts";
@@ -38,12 +37,11 @@ export type ShareCounters = Record<
   number
 >;
 
-export type LedParts = CoordinatorsParts &
-  LetterParts & {
-    readonly journal: Journal;
-    readonly counters: ShareCounters;
-    readonly recordRoom: RecordRoom;
-  };
+export type LedParts = LetterParts & {
+  readonly journal: Journal;
+  readonly counters: ShareCounters;
+  readonly recordRoom: RecordRoom;
+};
 
 export interface Whose extends Place {
   readonly groupId: string;

@@ -5,7 +5,7 @@
 
 import type { Client, Topic } from "../../../edge/client/client.ts";
 import { murmur2 } from "../../bytes/murmur2.ts";
-import { findTopic } from "../../jobs/client-errors.ts";
+import { findTopics } from "../../jobs/derived-topics.ts";
 import { portions } from "../../portions.ts";
 import { incarnationOf } from "../../records/incarnation.ts";
 import type { ConfigOf } from "../config.ts";
@@ -24,7 +24,8 @@ export const placeOf = ({ topic, partition }: Omit<Origin, "offset">): string =>
 
 /** Those that are there, by name. */
 export async function topicsOf(client: Client, settings: SinkSettings): Promise<Topic[]> {
-  if (settings["topics.regex"] === null) return await describe(client, settings.topics.toSorted());
+  if (settings["topics.regex"] === null)
+    return await findTopics(client, settings.topics.toSorted());
   const isRead = readBy(settings);
   const all = await Array.fromAsync(client.admin.listTopics());
   return all.filter(({ name }) => isRead(name));
@@ -36,11 +37,6 @@ export function readBy(settings: SinkSettings): (topic: string) => boolean {
   if (pattern === null) return (topic) => settings.topics.includes(topic);
   const wanted = wholeNames(pattern);
   return (topic) => wanted.test(topic) && !topic.startsWith("__");
-}
-
-export async function describe(client: Client, names: readonly string[]): Promise<Topic[]> {
-  const found = Array.from(new Set(names), (name) => findTopic(client, name));
-  return (await Promise.all(found)).filter((topic) => topic !== null);
 }
 
 /** Differs when a topic comes, goes, grows or is made anew. */

@@ -6,7 +6,8 @@
 // the target: exactly once is the sink's own work, by `start` and by what its target refuses. A task that fails on a record
 // commits up to that record first: its next tries repeat nothing, and whoever moves the offset past it loses nothing else.
 
-import type { AtomicRecord, Fence } from "../../../edge/client/client.ts";
+import type { AtomicRecord, Fence, Topic } from "../../../edge/client/client.ts";
+import { topicOrNew } from "../../jobs/derived-topics.ts";
 import type { Task } from "../../jobs/task.ts";
 import { portions } from "../../portions.ts";
 import { positionsPerRequestMax } from "../../records/cursor.ts";
@@ -14,12 +15,12 @@ import { parseConfig } from "../config.ts";
 import { groupOf, sinkSettings, type ConnectorSpec } from "../connector-spec.ts";
 import type { Origin } from "../data.ts";
 import type { Sink, SinkPartition, SinkWriter } from "../plugin.ts";
-import { assign, describe, placeOf, readBy, seenBySink, shapeOf, topicsOf } from "./assignment.ts";
+import { assign, placeOf, readBy, seenBySink, shapeOf, topicsOf } from "./assignment.ts";
 import type { Assigned, SinkSettings } from "./assignment.ts";
 import { deadLetterBytesMax, revived, type Letter } from "./dead-letters.ts";
 import { Delivery, persist } from "./delivery.ts";
 import type { Instance } from "./instance.ts";
-import { createTopic, StoredOffsets } from "./offsets.ts";
+import { StoredOffsets } from "./offsets.ts";
 import type { Progress } from "./progress.ts";
 import { nextBefore, SinkReader, type Arrival } from "./sink-reader.ts";
 
@@ -59,7 +60,11 @@ export class SinkSession {
     const { module, context } = this.#instance;
     const fence = await this.#task.raiseFence();
     const { rewinds } = await new StoredOffsets(client, spec.name).read();
-    const partitions = [...(await this.#assign()), ...(await this.#assignDeadLetters())];
+    const topics = await this.#look();
+    const partitions = [
+      ...(await this.#assign(topics)),
+      ...(await this.#assignDeadLetters(topics)),
+    ];
     // Else each try would begin at a later end.
     if (this.#settings["consumer.override.auto.offset.reset"] === "latest") {
       this.#reach(partitions.filter(({ offset, end }) => offset === end));
@@ -177,8 +182,7 @@ export class SinkSession {
     });
   }
 
-  async #assign(): Promise<Place[]> {
-    const topics = await this.#look();
+  async #assign(topics: readonly Topic[]): Promise<Place[]> {
     this.#shape = shapeOf(topics);
     const reset = this.#settings["consumer.override.auto.offset.reset"];
     const { module, context } = this.#instance;
@@ -187,7 +191,7 @@ export class SinkSession {
   }
 
   /** Makes their topic, and finds those that somebody wants tried again. */
-  async #assignDeadLetters(): Promise<Place[]> {
+  async #assignDeadLetters(inputs: readonly Topic[]): Promise<Place[]> {
     const { client, spec } = this.#task;
     const name = this.#settings["errors.deadletterqueue.topic.name"];
     if (name === null) return [];
@@ -197,13 +201,14 @@ export class SinkSession {
       "max.message.bytes": String(deadLetterBytesMax),
       "message.timestamp.after.max.ms": String(Number.MAX_SAFE_INTEGER),
     };
-    await createTopic(client, name, {
+    const topic = await topicOrNew(client, name, {
       configs,
+      inputs: inputs.map((input) => input.name),
       ...(replicationFactor > 0 && { replicationFactor }),
     });
     const { retryEnds } = spec.config;
     if (retryEnds === undefined) return [];
-    const of = { topics: await describe(client, [name]), reset: "earliest" } as const;
+    const of = { topics: [topic], reset: "earliest" } as const;
     const places = (await assign(client, this.#instance.context, of)).map((one) => ({
       ...one,
       until: retryEnds[one.partition] ?? 0,

@@ -4,8 +4,10 @@
 //
 //   planned --(rights)--> topics and schemas are made; prepared --(the write)--> topics are deleted; done
 
+import { derivedConfigs } from "../../derived-placement.ts";
 import { Fault } from "../../errors.ts";
 import { findTopic, lacksTopic, unless } from "../../jobs/client-errors.ts";
+import { findTopics } from "../../jobs/derived-topics.ts";
 import type { TaskContext } from "../../jobs/task.ts";
 import { plural } from "../../plural.ts";
 import { subjectPath } from "../../records/schema-id.ts";
@@ -144,9 +146,11 @@ class Runner {
   ): AsyncGenerator<WorkerAnswer> {
     const { client, signal } = this.#context;
     yield { type: "planned", plan };
+    const placement = await this.#placementOf(plan);
     for (const { name, replicas: replicationFactor, ...topic } of plan.createTopics)
       await client.admin.ensureTopic(name, {
         ...topic,
+        configs: { ...topic.configs, ...placement },
         ...(replicationFactor && { replicationFactor }),
         signal,
       });
@@ -166,6 +170,15 @@ class Runner {
     const sentences = [plan.message];
     for (const topic of plan.deleteTopics) sentences.push(...(await this.#deleteTopic(topic)));
     yield { ...done, message: sentences.join(". ") };
+  }
+
+  /** Of its query's results. Throws also where no topic is to be made: the query could not make its changelog. */
+  async #placementOf({ changes }: ChangePlan) {
+    const { client, signal } = this.#context;
+    const query = changes.flatMap((one) => (one.of === "queries" ? (one.value ?? []) : [])).at(0);
+    if (query === undefined) return {};
+    const inputs = query.reads.flatMap(({ topic }) => topic?.name ?? []);
+    return derivedConfigs(query.sink.name, await findTopics(client, inputs, { signal }));
   }
 
   /** With its subjects; resolves with a sentence for each that stays, whose schema the next topic of that name would get. */

@@ -15,7 +15,9 @@ import {
   type Topic,
 } from "../../../edge/client/client.ts";
 import { namesOf } from "../../app-names.ts";
-import { findTopic, hasCode } from "../../jobs/client-errors.ts";
+import type { Graph } from "../../dataflow/graph.ts";
+import { hasCode } from "../../jobs/client-errors.ts";
+import { topicOrNew } from "../../jobs/derived-topics.ts";
 import { Fault } from "../../errors.ts";
 import { limits } from "../../limits.ts";
 import { PageSize } from "../../page-size.ts";
@@ -174,14 +176,18 @@ export interface Commit {
 }
 
 /** Makes the topic where it is missing. Throws Fault `state_mismatch` when it has another number of shards. */
-export async function openChangelog(of: Shard, signal: AbortSignal): Promise<Changelog> {
+export async function openChangelog(
+  of: Shard & { readonly graph: Graph },
+  signal: AbortSignal,
+): Promise<Changelog> {
   const name = namesOf(of.app).changelog;
   const configs = {
     "cleanup.policy": "compact",
     "delete.retention.ms": defaultDeleteRetentionMs,
     "max.message.bytes": limits.requestBodyBytesMax,
   };
-  const topic = await topicOrNew(of.client, name, { partitions: of.shards, configs, signal });
+  const wanted = { partitions: of.shards, configs, inputs: inputsOf(of.graph), signal };
+  const topic = await topicOrNew(of.client, name, wanted);
   if (topic.partitions !== of.shards) {
     const detail = `Cannot run ${of.app} with ${of.shards} shards: its state has ${topic.partitions}. Reset it, or give it a new name`;
     throw new Fault("state_mismatch", detail);
@@ -193,23 +199,7 @@ export async function openChangelog(of: Shard, signal: AbortSignal): Promise<Cha
   return new Changelog(of, topic);
 }
 
-/** One that is there is taken as it is. */
-export async function topicOrNew(
-  client: Client,
-  name: string,
-  wanted: NonNullable<Parameters<Client["admin"]["ensureTopic"]>[1]>,
-): Promise<Topic> {
-  const find = () => findTopic(client, name, wanted);
-  try {
-    return (await find()) ?? (await client.admin.ensureTopic(name, wanted));
-  } catch (error) {
-    // Another shard or a reader may have made it meanwhile: otherwise, or with configs that the app may not compare.
-    const mayBeThere = hasCode(error, "topic_already_exists", "topic_authorization_failed");
-    const found = mayBeThere ? await find() : null;
-    if (found === null) throw error;
-    return found;
-  }
-}
+export const inputsOf = ({ sources }: Graph): string[] => sources.map(({ topic }) => topic);
 
 function recordOf(record: ReadRecord): ChangelogPage["records"][number] {
   const { key, keyBase64, value, valueBase64, offset } = record.toJSON();

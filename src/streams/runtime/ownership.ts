@@ -2,9 +2,11 @@
 
 import type { RivuletError } from "../../../edge/client/client.ts";
 import { namesOf } from "../../app-names.ts";
+import { passesOn } from "../../derived-placement.ts";
 import type { InputRecord, OutputRecord } from "../../dataflow/ports.ts";
 import { Fault, messageOf } from "../../errors.ts";
 import { findTopic, lacksTopic, unless } from "../../jobs/client-errors.ts";
+import { findTopics, topicOrNew } from "../../jobs/derived-topics.ts";
 import { limits } from "../../limits.ts";
 import { absentInputs, positionsAfter } from "./absent-inputs.ts";
 import {
@@ -15,7 +17,7 @@ import {
   type EpochEnd,
   type Positions,
 } from "./changelog-format.ts";
-import { openChangelog, topicOrNew, type Changelog, type Commit } from "./changelog.ts";
+import { inputsOf, openChangelog, type Changelog, type Commit } from "./changelog.ts";
 import { checkShape, type Shape } from "./compatibility.ts";
 import { Epochs, isOurs, placeOf, type Gathered } from "./epochs.ts";
 import { deadLetter, isRefusal, type Search } from "./failures.ts";
@@ -119,9 +121,10 @@ export class Ownership {
   async #makeTopics(): Promise<string[]> {
     const { client, app, graph, shards, onError, signal } = this.#task;
     const names = namesOf(app);
+    const inputs = inputsOf(graph);
     const large = { "max.message.bytes": limits.requestBodyBytesMax };
     if (onError === "dead-letter")
-      await topicOrNew(client, names.deadLetters, { configs: large, signal });
+      await topicOrNew(client, names.deadLetters, { configs: large, inputs, signal });
     const topics = shards === 1 ? [] : graph.repartitions.map(names.repartition);
     const configs = {
       ...large,
@@ -129,7 +132,7 @@ export class Ownership {
       "message.timestamp.after.max.ms": Number.MAX_SAFE_INTEGER,
     };
     for (const topic of topics)
-      await topicOrNew(client, topic, { partitions: shards, configs, signal });
+      await topicOrNew(client, topic, { partitions: shards, configs, inputs, signal });
     return topics;
   }
 
@@ -258,23 +261,32 @@ export class Ownership {
     }
   }
 
-  /** A topic that a commit makes has the cluster's defaults, under which rows expire. So only a first commit to it may. */
+  /** A topic that a commit makes has the cluster's defaults, under which rows expire and lie anywhere. So only a first commit to it may. */
   async #write(commit: Commit, signal: AbortSignal): Promise<number> {
-    const { client, graph, createTopics = true } = this.#task;
+    const { createTopics = true } = this.#task;
     if (!createTopics) return await this.#changelog.commit({ ...commit, createTopics }, signal);
     const topics = [...new Set(commit.outputs.map(({ topic }) => topic))];
     const isFirst = topics.some((topic) => !this.#written.has(topic));
-    for (const topic of isFirst ? topics : []) {
-      const sinks = graph.sinks.filter((sink) => sink.topic === topic);
-      if (sinks.length > 0 && sinks.every(({ isCompacted }) => isCompacted === true))
-        await topicOrNew(client, topic, { configs: { "cleanup.policy": "compact" }, signal });
-    }
+    if (isFirst) await this.#makeOutputs(topics, signal);
     try {
       const offset = await this.#changelog.commit({ ...commit, createTopics: isFirst }, signal);
       for (const topic of topics) this.#written.add(topic);
       return offset;
     } catch (error) {
       throw !isFirst && lacksTopic(error) ? new EpochRefused() : error;
+    }
+  }
+
+  /** Those for which the cluster's defaults will not do. */
+  async #makeOutputs(topics: readonly string[], signal: AbortSignal): Promise<void> {
+    const { client, graph } = this.#task;
+    const inputs = inputsOf(graph);
+    const isRestricted = passesOn(await findTopics(client, inputs, { signal }));
+    for (const topic of topics) {
+      const sinks = graph.sinks.filter((sink) => sink.topic === topic);
+      const isTable = sinks.length > 0 && sinks.every(({ isCompacted }) => isCompacted === true);
+      const configs = { ...(isTable && { "cleanup.policy": "compact" }) };
+      if (isTable || isRestricted) await topicOrNew(client, topic, { configs, inputs, signal });
     }
   }
 

@@ -7,6 +7,7 @@
 import { Buffer } from "node:buffer";
 import { namesOf } from "../../app-names.ts";
 import { findTopic, unless } from "../../jobs/client-errors.ts";
+import { topicOrNew } from "../../jobs/derived-topics.ts";
 import { pack } from "msgpackr";
 import type { Client } from "../../../edge/client/client.ts";
 import { toArray } from "../../dataflow/key-bytes.ts";
@@ -15,7 +16,6 @@ import type { ViewChange } from "../../dataflow/topology.ts";
 import { Fault } from "../../errors.ts";
 import { topicOfView, type ViewColumn } from "../../views/table.ts";
 import { tags, textOf, type ChangelogRecord } from "./changelog-format.ts";
-import { topicOrNew } from "./changelog.ts";
 
 export interface ViewDefinition {
   readonly name: string;
@@ -102,6 +102,7 @@ export async function claimView(
   await topicOrNew(client, topic, {
     partitions: 1,
     configs: { "cleanup.policy": "compact" },
+    inputs: [],
     signal,
   });
   const { app: owner, nextOffset: expectedOffset } = await claimOf(client, topic, signal);

@@ -156,12 +156,13 @@ test("a task that slept between raising the fence and setting the token gives up
 test("a task works on while a question about its topic has no answer", async () => {
   await using rig = await Rig.start();
   const books = new Books(rig);
+  // One question is for the changelog's placement, one opens the input.
   let asked = 0;
   const network: Network = (_, send, { pathname }) =>
-    pathname === "/v1/topics/transfers" && ++asked > 1 ? new Promise(() => undefined) : send();
+    pathname === "/v1/topics/transfers" && ++asked > 2 ? new Promise(() => undefined) : send();
   await books.send(10);
   rig.run({ graph: bank({ hasOutputs: false }), network, world: hasty });
-  await until("the second question", () => asked > 1);
+  await until("the third question", () => asked > 2);
   await books.check({ hasOutputs: false });
 });
 

@@ -1,0 +1,46 @@
+// The placement of a topic that Rivulet makes to hold what comes from others: results, changelogs, dead letters.
+//
+// Promise: pure. No record gets into a region that one of the inputs forbids. Left to others: asking for the inputs, and
+// making the topic only where it is missing: who makes it beforehand has named its placement.
+
+import { Fault } from "./errors.ts";
+
+interface Restriction {
+  readonly regions: readonly string[];
+  /** false: it is the cluster's default. */
+  readonly isOwn: boolean;
+}
+
+interface Input {
+  readonly name: string;
+  readonly restriction?: Restriction | undefined;
+}
+
+/** Of a topic with these configs; undefined: it may lie anywhere. */
+export function restrictionOf(
+  configs: readonly Readonly<Record<"name" | "value" | "source", string>>[],
+): Restriction | undefined {
+  const { value, source } = configs.find(({ name }) => name === "placement.only")!;
+  return value === "all" ? undefined : { regions: value.split(","), isOwn: source === "topic" };
+}
+
+/** What only follows the cluster's default passes nothing on: the new topic follows that too, also when it changes. */
+export const passesOn = (inputs: readonly Input[]): boolean =>
+  inputs.some(({ restriction }) => restriction?.isOwn === true);
+
+/** To make `target` with. Throws the Fault invalid_config where the inputs have no region in common. */
+export function derivedConfigs(target: string, inputs: readonly Input[]): Record<string, string> {
+  if (!passesOn(inputs)) return {};
+  const lists = inputs.flatMap(({ restriction }) => (restriction ? [restriction.regions] : []));
+  const regions = lists[0].filter((region) => lists.every((list) => list.includes(region)));
+  if (regions.length === 0) {
+    const each = inputs.flatMap(({ name, restriction }) =>
+      restriction ? `${name} (${restriction.regions.join()})` : [],
+    );
+    const detail = `Cannot place ${target}: by their placement.only, its inputs have no region in common: ${each.join(", ")}`;
+    throw new Fault("invalid_config", detail);
+  }
+  // A cluster's default of `region` cannot be kept in fewer than three, and would have the topic refused.
+  const survive = regions.length < 3 && { "placement.survive": "auto" };
+  return { "placement.only": regions.join(), ...survive };
+}

@@ -1,0 +1,43 @@
+// The topic that a group's first dead letter makes gets the placement.only of all that the group reads.
+
+import { expect, test } from "bun:test";
+import { must } from "../broker/harness.ts";
+import { deadLetterTopic, Queue, topic } from "./queue.ts";
+
+/** A record of `topic` is given up by a group that also reads another one. */
+async function rejected({ own, other }: { own: string; other: string }) {
+  const queue = await Queue.of({
+    nodes: 2,
+    regions: ["us", "eu"],
+    configs: { "placement.only": own },
+  });
+  const make = async (name: string, only: string) => {
+    const wish = { name, partitions: 1, configs: { "placement.only": only } };
+    must(await queue.cluster.until(queue.broker.topics.create(wish)));
+  };
+  await make("other", other);
+  await queue.send(["secret"]);
+  const leased = await queue.lease({ topics: [topic, "other"], deadLetterTopic, waitMs: 5_000 });
+  await queue.settle(leased, { type: "reject" });
+  await queue.pass(5_000);
+  return { queue, make };
+}
+
+test.each([
+  { own: "eu", other: "all" },
+  { own: "all", other: "eu" },
+])("dead letters lie where each topic of the group may: %j", async (only) => {
+  const { queue } = await rejected(only);
+  expect(await queue.deadLetters()).toMatchObject([{ value: "secret" }]);
+  const { configs } = queue.cluster.node(1).broker.controller.state.topic(deadLetterTopic)!;
+  expect(configs["placement.only"]).toBe("eu");
+});
+
+test("without a region in common they wait until somebody makes their topic", async () => {
+  const { queue, make } = await rejected({ own: "eu", other: "us" });
+  expect(queue.broker.topics.named(deadLetterTopic)).toBeNull();
+  expect(queue.cluster.node(2).broker.warnings().join()).toContain("no region in common");
+  await make(deadLetterTopic, "eu");
+  await queue.pass(5_000);
+  expect(await queue.deadLetters()).toMatchObject([{ value: "secret" }]);
+});
