@@ -12,6 +12,7 @@ import type { JobName, JobsChange, JobSpec, NewJob, Specs } from "./job.ts";
 import type { JobKind } from "./kinds.ts";
 import { jobKey, JobTable, placesRecord, specRecord } from "./job-table.ts";
 import { plan, type PlannedNode } from "./placement.ts";
+import { stateRulesOf } from "./state-rules.ts";
 
 export const jobLimits = {
   nameCharsMax: 200,
@@ -121,7 +122,7 @@ export class JobsLog {
   async #planNowAndThen(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const nodes = this.#nodes();
-      if (this.#log.isLedHere && plan(this.#log.known(), nodes).size > 0)
+      if (this.#log.isLedHere && this.#plan(this.#log.known(), nodes).size > 0)
         await this.#place().catch(() => undefined);
       await sleep(this.#world, planMs);
     }
@@ -129,10 +130,14 @@ export class JobsLog {
 
   #place(): Promise<boolean> {
     return this.#log.write((table) =>
-      [...plan(table, this.#nodes())]
+      [...this.#plan(table, this.#nodes())]
         .slice(0, plannedJobsMax)
         .map(([spec, places]) => placesRecord(spec, places)),
     );
+  }
+
+  #plan(table: JobTable, nodes: readonly PlannedNode[]) {
+    return plan(table, nodes, (spec) => stateRulesOf(spec, this.#broker.controller.state));
   }
 
   #nodes(): PlannedNode[] {

@@ -1,8 +1,10 @@
 // Where tasks should be, as a pure function of the jobs and the nodes.
 //
 // Promise: a task moves only when its node is lost or leaving, when a node of its region is there again, or to even out
-// a difference of two; and for the last two only one at a time, to a node that has been up for a while.
+// a difference of two; and for the last two only one at a time, to a node that has been up for a while. While a node
+// within the placement.only of its state is up, it is on no other.
 
+import { allows, type PlacementRules } from "../cluster/placement-rules.ts";
 import type { JobSpec } from "./job.ts";
 import type { JobTable, Place } from "./job-table.ts";
 
@@ -22,16 +24,22 @@ export const lostMs = 5_000;
 export const steadyMs = 60_000;
 
 /** The new places of each job for which something changes. Cost: tasks times nodes. */
-export function plan(table: JobTable, nodes: readonly PlannedNode[]): Map<JobSpec, Place[]> {
-  const staying = nodes.filter(({ isUp, isLeaving }) => isUp && !isLeaving);
-  const takers = staying.length > 0 ? staying : nodes.filter(({ isUp }) => isUp);
+export function plan(
+  table: JobTable,
+  nodes: readonly PlannedNode[],
+  rulesOf: (spec: JobSpec) => readonly PlacementRules[] = () => [],
+): Map<JobSpec, Place[]> {
+  const up = nodes.filter(({ isUp }) => isUp);
   const changes = new Map<JobSpec, Place[]>();
-  if (takers.length === 0) return changes;
+  if (up.length === 0) return changes;
   const loads = loadsOf(table);
   const loadOf = (nodeId: number): number => loads.get(nodeId) ?? 0;
   let mayImprove = true;
   for (const spec of table.specs.values()) {
     const before = table.placesOf(spec);
+    const rules = rulesOf(spec);
+    const allowed = preferring(up, ({ region }) => rules.every((one) => allows(one, region)));
+    const takers = preferring(allowed, ({ isLeaving }) => !isLeaving);
     const near = takers.filter((node) => isIn(node, spec.region));
     const choices = near.length > 0 ? near : takers;
     const places = Array.from({ length: spec.tasks }, (_, task): Place => {
@@ -53,6 +61,12 @@ export function plan(table: JobTable, nodes: readonly PlannedNode[]): Map<JobSpe
       changes.set(spec, places);
   }
   return changes;
+}
+
+/** All, where none is as wanted. */
+function preferring(nodes: PlannedNode[], isWanted: (node: PlannedNode) => boolean): PlannedNode[] {
+  const wanted = nodes.filter(isWanted);
+  return wanted.length > 0 ? wanted : nodes;
 }
 
 /** Running tasks by node. */

@@ -2,6 +2,7 @@
 // any await, and learn of the table late. The log and its fences are a model.
 
 import { expect, test } from "bun:test";
+import { rulesOf } from "../../src/cluster/placement-rules.ts";
 import { takeFence } from "../../src/jobs/fence.ts";
 import type { JobSpec } from "../../src/jobs/job.ts";
 import { JobTable, placesRecord, specRecord } from "../../src/jobs/job-table.ts";
@@ -182,4 +183,25 @@ test.each<Case>([
   const nodes = given.map((node, at) => ({ nodeId: at + 1, ...usual, ...node }));
   const places = [...plan(table, nodes).values()].at(0) ?? table.placesOf(spec);
   expect(places.map(({ nodeId }) => nodeId)).toEqual(after);
+});
+
+test.each<[string, number, Partial<PlannedNode>, number]>([
+  ["one outside placement.only moves at once", 1, { sinceMs: 0 }, 2],
+  ["the last node within it keeps it though it is drained", 2, { isLeaving: true }, 2],
+  ["with none up there, it goes anywhere", 2, { isUp: false }, 1],
+])("plan() of a task whose state is restricted: %s", (...[, before, inEu, after]) => {
+  const [table, spec] = [new JobTable(), specOf("a", 1)];
+  table.apply(specRecord(spec, spec));
+  table.apply(placesRecord(spec, [{ nodeId: before, from: null }]));
+  const usual = { isUp: true, sinceMs: steadyMs, isLeaving: false };
+  const nodes = [
+    { ...usual, nodeId: 1, region: "us" },
+    { ...usual, nodeId: 2, region: "eu/a", ...inEu },
+  ];
+  const rules = rulesOf({ placementDefaults: {} }, { "placement.only": "eu" });
+  const places =
+    plan(table, nodes, () => [rules])
+      .values()
+      .next().value ?? table.placesOf(spec);
+  expect(places[0].nodeId).toBe(after);
 });

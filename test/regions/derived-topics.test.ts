@@ -58,6 +58,21 @@ test("a query's result and changelog lie where all its inputs may", async () => 
   expect(Object.values(await onlyOf("sql.sums.", 1))).toEqual(["eu"]);
 });
 
+const nodesOfPinned = async () =>
+  (await sql.rows("SHOW QUERIES;")).flatMap(([, , sink, node]) =>
+    /^P\d/.test(String(sink)) ? Number(node) : [],
+  );
+
+test("queries run where their inputs may lie, and follow their changelog", async () => {
+  await declare("pinned", "eu");
+  for (const name of ["p1", "p2"]) await sql.rows(`CREATE STREAM ${name} AS SELECT * FROM pinned;`);
+  expect(await nodesOfPinned()).toEqual([3, 3]);
+  const [changelog] = Object.keys(await onlyOf("sql.p1.", 1));
+  const path = `/v1/topics/${changelog}/configs`;
+  await client.ask({ method: "PATCH", path, body: { "placement.only": "ap" }, repeatable: false });
+  await eventually(nodesOfPinned, (now) => now.join() === "2,3");
+});
+
 test("a query whose inputs have no region in common is refused, and leaves nothing", async () => {
   await declare("here", "eu");
   await declare("there", "us");
