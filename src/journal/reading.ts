@@ -17,8 +17,8 @@ import type {
   StatePart,
 } from "./journal.ts";
 import { isJump, logIndex, offset, type LogIndex } from "../quantities.ts";
-import { nextOffsetAt, recordCountAt, splitBatches } from "../records/batch-layout.ts";
-import { isLossAt } from "../records/loss-batch.ts";
+import { nextOffsetAt, splitBatches } from "../records/batch-layout.ts";
+import { isHole } from "../records/loss-batch.ts";
 import { shortageOf, sleep, type World } from "../world.ts";
 import { firstExtent, isIoError } from "./bad-sectors.ts";
 import type { Disk } from "./disk.ts";
@@ -39,6 +39,8 @@ const coldReadsMax = 8;
 const restBytesPerMs = 65_536;
 /** By shortage. While memory was critical, 130 MB a second made the thread wait for eight collections in a row. */
 const restFactors = [0, 1, 2, 3, 16, 16];
+/** Entries without records that retention reads backwards in search of a jump. A mirror of aborted records has any number. */
+const holesMax = 16;
 
 type From = SegmentRead["from"];
 type Bounds = Pick<SegmentRead, "endIndex" | "maxBytes" | "dataOnly">;
@@ -269,16 +271,20 @@ export class Reading {
   }
 
   /** A jump of offsets goes only with a record behind it. A reader that stands before or in it has missed nothing: out of range,
-   *  it would go by its reset policy, and skip the new records. */
+   *  it would go by its reset policy, and skip the new records. Short holes behind it, as a mirror writes them, belong to it. */
   async #beforeJumps(log: ReplicaLog, place: Place): Promise<Place> {
-    if (!isJump(place.offset - log.logStart.offset)) return place;
-    const from = { offset: offset(place.offset - 1) };
-    const bounds = { endIndex: log.rows.end, maxBytes: 0, dataOnly: false };
-    const last = (await this.#page(log, from, bounds)).entries.at(0);
-    if (last === undefined) return place;
-    const end = Math.max(recordsEnd(last, place.offset), log.logStart.offset);
-    if (!isJump(place.offset - end)) return place;
-    return await this.#beforeJumps(log, { index: last.firstIndex ?? last.index, offset: end });
+    let end = place.offset;
+    for (let holes = 0; holes < holesMax && isJump(place.offset - log.logStart.offset); holes++) {
+      const bounds = { endIndex: log.rows.end, maxBytes: 0, dataOnly: false };
+      const last = (await this.#page(log, { offset: offset(end - 1) }, bounds)).entries.at(0);
+      if (last === undefined) break;
+      const before = Math.max(recordsEnd(last, end), log.logStart.offset);
+      if (before >= end) break;
+      end = before;
+      if (isJump(place.offset - end))
+        return await this.#beforeJumps(log, { index: last.firstIndex ?? last.index, offset: end });
+    }
+    return place;
   }
 
   async #placeOf(log: ReplicaLog, index: number): Promise<Place | null> {
@@ -346,10 +352,10 @@ function rangeAt(log: ReplicaLog, index: number): DamagedRange {
   return known ?? { ...bounds, detail: "it is missing" };
 }
 
-/** Behind the entry's last record below the offset; without one, where the entry begins. No reader sees that of a loss batch. */
+/** Behind the entry's last record below the offset; without one, where the entry begins. */
 function recordsEnd({ batch, baseOffset }: LogEntry, below: number): number {
   const last = splitBatches(batch?.bytes ?? new Uint8Array(0)).findLast(
-    (one) => nextOffsetAt(one, 0) <= below && recordCountAt(one, 0) > 0 && !isLossAt(one, 0),
+    (one) => nextOffsetAt(one, 0) <= below && !isHole(one),
   );
   return last === undefined ? baseOffset : nextOffsetAt(last, 0);
 }

@@ -11,7 +11,7 @@
 import { int64At, putInt16, putInt64 } from "../bytes/big-endian.ts";
 import { Fault } from "../errors.ts";
 import { batchBytes, buildBatch } from "./batch-builder.ts";
-import { field } from "./batch-layout.ts";
+import { field, recordCountAt } from "./batch-layout.ts";
 import { isControlAt, type MarkerType } from "./control-batch.ts";
 import { openRecords } from "./record-iterator.ts";
 
@@ -63,6 +63,10 @@ export function lossBatch(outcomes: Outcomes): Uint8Array {
 export function isLossAt(bytes: Uint8Array, at: number): boolean {
   return isControlAt(bytes, at) && int64At(bytes, at + field.producerId) < 0;
 }
+
+/** The batch only takes offsets: it is empty, or a loss batch, whose record no reader sees. */
+export const isHole = (batch: Uint8Array): boolean =>
+  recordCountAt(batch, 0) === 0 || isLossAt(batch, 0);
 
 /** Those of the open transactions that the loss batch ends. `open`: first offsets by producer id; any offset of the
  *  transaction before the batch will do. Throws storage_damaged. */

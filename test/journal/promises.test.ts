@@ -222,6 +222,21 @@ describe("retention", () => {
     },
   );
 
+  test("keeps a jump also behind short holes, as a mirror writes for its rest and for markers", async () => {
+    await using rig = new FolderJournal();
+    await rig.open();
+    const log = rig.create("a/0");
+    await rig.append(log, { count: 5 });
+    for (const [at, offsetCount] of [2 ** 31 - 1, 1_000, 1].entries()) {
+      const { nextOffset: baseOffset } = rig.journal.state(log);
+      const hole = { index: logIndex(6 + at), term: term(1), baseOffset, offsetCount, time: 0 };
+      await rig.journal.enqueue({ replica: log, entries: [emptyEntry(hole)] });
+    }
+    await rig.append(log, { count: 1, timestamp: 1_000 });
+    expect(await startAfter(rig, log, { timestampMin: 500 })).toBe(6);
+    expect(await startAfter(rig, log, { timestampMin: 2_000 })).toBe(10);
+  });
+
   test("gives back the room of records that were sealed with a jump behind them", async () => {
     await using rig = new FolderJournal({ fileRowsMax: 100 });
     await rig.open();
