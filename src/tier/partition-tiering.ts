@@ -18,14 +18,16 @@ import type { Levels } from "../levels.ts";
 import type { Keep, Partition } from "../partition/partition.ts";
 import { isAlone } from "../partition/partition-machine.ts";
 import { portionsWithin } from "../portions.ts";
-import { logIndex } from "../quantities.ts";
+import { isJump, logIndex } from "../quantities.ts";
 import {
   baseOffsetAt,
   batchHeaderBytes,
   eachBatch,
   maxTimestampAt,
   nextOffsetAt,
+  splitBatches,
 } from "../records/batch-layout.ts";
+import { isHole } from "../records/loss-batch.ts";
 import type { World } from "../world.ts";
 import type { Buckets, SweptObject } from "./buckets.ts";
 import {
@@ -64,6 +66,8 @@ export class PartitionTiering {
   /** Objects that were named at the last sweep, and uploads begun since: where fewer are named now, something is dead. */
   #objectsWritten = 0;
   #sweptAt = -Infinity;
+  /** The stable end at which there was nothing to upload: each further try would commit an "open". */
+  #idleEnd = 0;
 
   /** The partition's replica is ready. */
   constructor(parts: TieringParts, partition: Partition) {
@@ -107,7 +111,8 @@ export class PartitionTiering {
   async upload(region: string, waiting: Keep): Promise<boolean> {
     const { host, world, buckets } = this.#parts;
     if (!(await this.#isDue(waiting))) return false;
-    if (this.#partition.bounds().lastStableOffset <= this.#nextOffset) return false;
+    const { lastStableOffset } = this.#partition.bounds();
+    if (lastStableOffset <= Math.max(this.#nextOffset, this.#idleEnd)) return false;
     this.#checkLevel();
     const upload = await this.#beginUpload();
     const firstOffset = this.#nextOffset;
@@ -370,12 +375,15 @@ export class PartitionTiering {
     return null;
   }
 
-  /** Copies of an object's worth of batches, in blocks, up to damage. A committed read, so no open transaction is tiered. */
+  /** Copies of an object's worth of batches, in blocks, up to damage. A committed read, so no open transaction is tiered.
+   *  A jump of offsets waits for a record behind it, so that it expires with one: see Reading.#beforeJumps(). */
   async #readLocal(firstOffset: number): Promise<Uint8Array[]> {
     const { objectBytes, blockBytes: maxBytes } = this.#parts;
     const pages: Uint8Array[] = [];
     const end = this.#partition.replica.highWatermark;
-    for (let offset = firstOffset, bytes = 0; offset < end && bytes < objectBytes;) {
+    const { lastStableOffset } = this.#partition.bounds();
+    let offset = firstOffset;
+    for (let bytes = 0; offset < end && bytes < objectBytes;) {
       this.#checkTerm();
       const found = await this.#partition.fetch({ offset, maxBytes, isolation: "committed" });
       if (!found.ok && found.code === "storage_damaged" && pages.length > 0) break;
@@ -387,7 +395,11 @@ export class PartitionTiering {
       pages.push(page);
       bytes += page.length;
     }
-    return blocksOf(pages, maxBytes);
+    const before = isJump(offset - firstOffset) ? beforeLastJump(pages) : pages;
+    // Else uploads would never get to the damage behind it, or past an object's worth of holes.
+    if (before.length === 0 && offset < lastStableOffset) return blocksOf(pages, maxBytes);
+    if (before.length === 0) this.#idleEnd = offset;
+    return blocksOf(before, maxBytes);
   }
 
   async #beginUpload(): Promise<Omit<ObjectOrigin, "firstOffset">> {
@@ -416,6 +428,14 @@ export class PartitionTiering {
   #checkTerm(): void {
     if (!this.isCurrent) throw new Fault("not_leader_or_follower", `Term ${this.#term} has ended`);
   }
+}
+
+/** Without the holes at their end, if those make a jump. */
+function beforeLastJump(pages: readonly Uint8Array[]): readonly Uint8Array[] {
+  const batches = pages.flatMap((page) => splitBatches(page));
+  const holes = batches.splice(batches.findLastIndex((batch) => !isHole(batch)) + 1);
+  const offsets = holes.length > 0 ? nextOffsetAt(holes.at(-1)!, 0) - baseOffsetAt(holes[0], 0) : 0;
+  return isJump(offsets) ? batches : pages;
 }
 
 /** Joins the pages that fit into one: the journal's may be very short, and each block is a request for whoever reads it. */

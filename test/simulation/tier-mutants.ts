@@ -18,9 +18,23 @@ export const tierMutants: readonly Mutant[] = [
   {
     id: "tier: each short page is a block",
     file: "src/tier/partition-tiering.ts",
-    find: "return blocksOf(pages, maxBytes);",
-    replace: "return pages;",
+    find: "return blocksOf(before, maxBytes);",
+    replace: "return [...before];",
     test,
+  },
+  {
+    id: "tier: an object ends in a jump",
+    file: "src/tier/partition-tiering.ts",
+    find: "isJump(offsets) ? batches : pages",
+    replace: "pages",
+    test: recovered,
+  },
+  {
+    id: "tier: uploads stand at a jump before damage",
+    file: "src/tier/partition-tiering.ts",
+    find: "before.length === 0 && offset < lastStableOffset",
+    replace: "false",
+    test: recovered,
   },
   {
     id: "tier: a record from the future is not uploaded",

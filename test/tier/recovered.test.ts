@@ -1,8 +1,9 @@
-// Objects that `cluster recover` has left without a manifest may be the last copy of their records.
+// Objects that `cluster recover` has left without a manifest may be the last copy of their records. And its jump of offsets.
 
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
-import { Fault, granted } from "../../src/errors.ts";
+import { Fault, granted, refuse } from "../../src/errors.ts";
+import { Partition } from "../../src/partition/partition.ts";
 import { Buckets } from "../../src/tier/buckets.ts";
 import { epochMs } from "../world/virtual-time.ts";
 import { tiered, TieredSite } from "./tiered-site.ts";
@@ -74,4 +75,47 @@ test("they do not expire by a default that members differ in", () => {
   survivor.start();
   site.run(20_000);
   expect([...site.eu.objects.keys()]).toEqual(expect.arrayContaining(keys));
+});
+
+/** Two records and then the jump, none of which is uploaded yet. */
+function recoverBeforeUpload(site: TieredSite): void {
+  const [survivor, ...lost] = site.machines;
+  site.eu.mode = site.us.mode = "down";
+  site.fill(1);
+  site.run(1_000);
+  for (const machine of lost) machine.kill();
+  site.run(6_000);
+  const { cluster, controller } = survivor.broker!;
+  site.await(cluster.recover(controller.state.clusterId!));
+  site.run(10_000);
+  survivor.kill();
+  survivor.start();
+  site.run(20_000);
+  site.eu.mode = site.us.mode = "healthy";
+}
+
+test("a jump stays until a record behind it expires, and keeps no expired object", () => {
+  using site = new TieredSite(1, 3);
+  recoverBeforeUpload(site);
+  site.until("the records are uploaded", () => site.keys === 2);
+  granted(site.alter({ "retention.ms": "5000" })!);
+  site.run(20_000);
+  expect([site.offset("earliest"), site.keys]).toEqual([2, 0]);
+  site.fill(1);
+  site.until("all has expired", () => site.offset("earliest") === offsetsPassedOver + 4);
+});
+
+test("uploads get to damage right behind a jump", () => {
+  using site = new TieredSite(1, 3);
+  recoverBeforeUpload(site);
+  const fetch = Reflect.get(Partition.prototype, "fetch");
+  using _ = spyOn(Partition.prototype, "fetch").mockImplementation(function (
+    this: Partition,
+    from,
+  ) {
+    if (from.offset === offsetsPassedOver + 2) return refuse("storage_damaged", "It is damaged");
+    return fetch.call(this, { ...from, maxBytes: 1 });
+  });
+  site.fill(1);
+  site.until("the jump is uploaded", () => site.offset("latestTiered") === offsetsPassedOver + 1);
 });
