@@ -1,10 +1,14 @@
 // Reads below a partition's local start: manifest -> index -> block, through one cache for the node.
 //
-// Promise: readers of the same block share one request; memory and requests under way are bounded; a failure is not cached;
-// nobody waits for more than two timeouts of a bucket that is silent.
+// A fetch reads its partitions one after the other, and would wait for each that hangs. So what has hung twice, a bucket or a piece
+// of an object, is shunned for a while: its readers are refused at once, and what they wanted is fetched behind their back.
+//
+// Promise: readers of the same piece share one request; memory and requests under way are bounded; two requests in a row that hang
+// spare their reader the next ones of that bucket; what is refused still gets its turn, in order, however much else hangs.
 // Left to others: checksums and timeouts (buckets.ts), cutting a block to what was asked for (partition/reader.ts).
 
 import { Fault } from "../errors.ts";
+import { RecencyMap } from "../recency-map.ts";
 import { Semaphore } from "../semaphore.ts";
 import { SizedCache } from "../sized-cache.ts";
 import type { World } from "../world.ts";
@@ -23,15 +27,29 @@ const overheadBytes = 512;
 const requestsMax = 16;
 /** For a turn among those, ms. It bounds the queue; a count would refuse a search in many partitions though the store is well. */
 const waitMsMax = 10_000;
-/** After so many failures in a row that each took so long, nobody waits for a bucket for that long: a fetch reads its
- *  partitions one after the other, and would wait for each. */
-const silence = { failures: 2, ms: 3_000 } as const;
-/** What is refused meanwhile is still asked for, while fewer requests are pending, and a success ends the silence. Else objects
- *  that hang would hide those behind them in a fetch for ever. The other turns are left to other buckets. */
+/** Of those, for what is shunned. The other turns are left to readers that wait. */
 const probesMax = requestsMax / 2;
+/** A request that fails after so long has hung. */
+const hangMs = 3_000;
+/** A second hang `withinMs` of the last shuns `forMs`. A bucket briefly, for most of its objects may be well. A piece until its
+ *  reader has asked again, unless it comes sooner. */
+const shunning = {
+  bucket: { withinMs: 10_000, forMs: 3_000 },
+  piece: { withinMs: Infinity, forMs: 10_000 },
+} as const;
+const hangsKept = 10_000;
 
 /** Hears of each request that has failed or got no turn, and returns what its readers are told. */
 type Failed = (fault: Fault, logId: string, object: TierObject) => Fault;
+
+/** What one request brings. */
+interface Piece {
+  readonly key: string;
+  readonly logId: string;
+  readonly object: TierObject;
+  /** Left out: the index. */
+  readonly block?: IndexedBlock;
+}
 
 export class TierReader {
   readonly #world: World;
@@ -40,8 +58,11 @@ export class TierReader {
   readonly #requests = new Semaphore(requestsMax);
   readonly #pending = new Map<string, Promise<Uint8Array>>();
   readonly #cache = new SizedCache<string, Uint8Array>({ count: Infinity, size: cacheBytesMax });
-  /** By region: its slow failures since its last success, and world.monotonic() at the last of them. */
-  readonly #silences = new Map<string, { readonly failures: number; readonly at: number }>();
+  readonly #probes = new Semaphore(probesMax);
+  /** Keys of the pieces that wait for a probe, or have one. */
+  readonly #probed = new Set<string>();
+  readonly #hungBuckets = new Hangs(shunning.bucket);
+  readonly #hungPieces = new Hangs(shunning.piece);
 
   constructor(world: World, buckets: Buckets, failed: Failed) {
     this.#world = world;
@@ -60,42 +81,58 @@ export class TierReader {
     for (const object of objects) {
       if (!fits(object)) continue;
       if (isLost(object)) throw lostRecords(logId, object);
-      const index = await this.#piece(logId, object);
+      const index = await this.#read({ logId, object, key: object.name });
       const blocks = decodeIndex(index);
       const at = blocks.findIndex(fits);
       if (at < 0) continue;
-      const reading = this.#piece(logId, object, blocks[at]);
+      const read = (block: IndexedBlock) =>
+        this.#read({ logId, object, block, key: `${object.name}@${block.position}` });
+      const reading = read(blocks[at]);
       const isSequential = blocks[at - 1]?.nextOffset === least.offset;
       // Who asks for the next block meets its failure again.
       if (isSequential && at + 1 < blocks.length && this.#pending.size < requestsMax)
-        this.#piece(logId, object, blocks[at + 1]).catch(() => undefined);
+        read(blocks[at + 1]).catch(() => undefined);
       return { batches: await reading, nextOffset: blocks[at].nextOffset };
     }
     return null;
   }
 
-  /** Without a block: the index. */
-  async #piece(logId: string, object: TierObject, block?: IndexedBlock): Promise<Uint8Array> {
-    const key = block === undefined ? object.name : `${object.name}@${block.position}`;
+  async #read(piece: Piece): Promise<Uint8Array> {
+    const { key, logId, object } = piece;
     const cached = this.#cache.get(key);
     if (cached !== undefined) return cached;
-    const request = () => this.#request(logId, object, block);
-    if (this.#isSilent(object)) {
-      if (this.#pending.size < probesMax) this.#load(key, request).catch(() => undefined);
+    if (this.#isShunned(piece)) {
+      this.#probe(piece);
       throw noAnswer();
     }
     const until = this.#world.monotonic() + waitMsMax;
     return await this.#load(key, async () => {
-      if (this.#isSilent(object)) throw noAnswer();
-      if (this.#world.monotonic() < until) return await request();
+      if (this.#isShunned(piece)) throw noAnswer();
+      if (this.#world.monotonic() < until) return await this.#request(piece);
       const detail = `Cannot read ${object.name} from the tier: no turn in ${waitMsMax} ms`;
       throw this.#failed(new Fault("tier_unavailable", detail), logId, object);
     });
   }
 
-  #isSilent({ region }: TierObject): boolean {
-    const { failures = 0, at = 0 } = this.#silences.get(region) ?? {};
-    return failures >= silence.failures && this.#world.monotonic() < at + silence.ms;
+  #isShunned({ key, object }: Piece): boolean {
+    const now = this.#world.monotonic();
+    return this.#hungBuckets.shuns(object.region, now) || this.#isKnownToHang(key, now);
+  }
+
+  /** Also while its probe stands in line, which may take long. That it hangs once more says nothing of its bucket. */
+  #isKnownToHang(key: string, now: number): boolean {
+    return this.#hungPieces.shuns(key, now) || (this.#probed.has(key) && this.#hungPieces.has(key));
+  }
+
+  /** Into the cache, for the reader's next try. */
+  #probe(piece: Piece): void {
+    const { key } = piece;
+    if (this.#probed.has(key)) return;
+    this.#probed.add(key);
+    void this.#probes
+      .run(async () => this.#cache.get(key) ?? (await this.#load(key, () => this.#request(piece))))
+      .catch(() => undefined)
+      .finally(() => this.#probed.delete(key));
   }
 
   #load(key: string, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
@@ -109,23 +146,50 @@ export class TierReader {
     return loading;
   }
 
-  async #request(logId: string, object: TierObject, block?: IndexedBlock): Promise<Uint8Array> {
-    const { region } = object;
+  async #request({ key, logId, object, block }: Piece): Promise<Uint8Array> {
     const began = this.#world.monotonic();
-    // Its failure does not prolong the silence, which might never end.
-    const isProbe = this.#isSilent(object);
     try {
       const bytes = await (block === undefined
         ? this.#buckets.index(logId, object)
         : this.#buckets.block(logId, object, block));
-      this.#silences.delete(region);
+      this.#hungPieces.forget(key);
       return bytes;
     } catch (error) {
-      const at = this.#world.monotonic();
-      const failures = 1 + (this.#silences.get(region)?.failures ?? 0);
-      if (!isProbe && at - began >= silence.ms) this.#silences.set(region, { failures, at });
+      const now = this.#world.monotonic();
+      if (now - began >= hangMs) {
+        if (!this.#isKnownToHang(key, now)) this.#hungBuckets.add(object.region, now);
+        this.#hungPieces.add(key, now);
+      }
       throw error instanceof Fault ? this.#failed(error, logId, object) : error;
     }
+  }
+}
+
+/** When each of some names last hung, and until when it is shunned; world.monotonic(). */
+class Hangs {
+  readonly #rule: Readonly<Record<"withinMs" | "forMs", number>>;
+  readonly #last = new RecencyMap<string, { readonly at: number; readonly until: number }>();
+
+  constructor(rule: Readonly<Record<"withinMs" | "forMs", number>>) {
+    this.#rule = rule;
+  }
+
+  add(name: string, now: number): void {
+    const isSecond = now - (this.#last.get(name)?.at ?? -Infinity) < this.#rule.withinMs;
+    this.#last.renew(name, { at: now, until: isSecond ? now + this.#rule.forMs : now });
+    this.#last.keepNewest(hangsKept);
+  }
+
+  shuns(name: string, now: number): boolean {
+    return now < (this.#last.get(name)?.until ?? -Infinity);
+  }
+
+  has(name: string): boolean {
+    return this.#last.get(name) !== undefined;
+  }
+
+  forget(name: string): void {
+    this.#last.delete(name);
   }
 }
 

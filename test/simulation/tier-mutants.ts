@@ -5,6 +5,7 @@ import type { Mutant } from "./mutant-list.ts";
 const test = "test/tier/tier.test.ts";
 const lostWrites = "test/tier/lost-writes.test.ts";
 const slowSweeps = "test/tier/slow-sweeps.test.ts";
+const wideReads = "test/tier/wide-reads.test.ts";
 const recovered = "test/tier/recovered.test.ts";
 
 export const tierMutants: readonly Mutant[] = [
@@ -49,6 +50,13 @@ export const tierMutants: readonly Mutant[] = [
     find: "uploadedAt < (keep.timestampMin ?? -Infinity)",
     replace: "false",
     test,
+  },
+  {
+    id: "tier: objects that hang keep their bucket shunned",
+    file: "src/tier/tier-reader.ts",
+    find: "if (!this.#isKnownToHang(key, now)) ",
+    replace: "",
+    test: wideReads,
   },
   {
     id: "tier: a block is not checked",

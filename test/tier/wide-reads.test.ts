@@ -79,6 +79,43 @@ test.each([1, 2, 5])("%d objects that hang do not hide those behind them in a fe
   expect(Array.from({ length: 10 }, () => fetch(positions)).at(-1)).toMatchObject({ partitions });
 });
 
+const hangs = (partition: number) => partition < 10 || partition % 2 === 0;
+
+test.each([".index", ".log"])(
+  "where the %s of many objects hangs, no fetch waits three timeouts, and soon none waits at all",
+  (suffix) => {
+    using site = new TieredSite(1, 1);
+    const positions = wideTopic(site, 40).map((one) => ({ ...one, offset: 0, maxBytes: 400 }));
+    const { topicId } = site.broker.topics.named("wide")!;
+    const get = site.eu.get.bind(site.eu);
+    using spy = spyOn(site.eu, "get").mockImplementation((key, range) =>
+      key.includes(topicId) && key.endsWith(suffix) && hangs(Number(key.split("/")[2]))
+        ? new Promise(() => undefined)
+        : get(key, range),
+    );
+    const how = { positions, maxBytes: 40_000, minBytes: 1, maxWaitMs: 0 };
+    function fetch() {
+      site.run(1_000);
+      const began = site.time.now;
+      return { ...site.await(site.broker.records.fetch(how)), ms: site.time.now - began };
+    }
+    const fetches = Array.from({ length: 40 }, fetch);
+    expect(Math.max(...fetches.map(({ ms }) => ms))).toBeLessThan(9_000);
+    const partitions = positions.map((_, i) => (hangs(i) ? unavailable : { ok: true }));
+    expect(fetches.at(-1)).toMatchObject({ partitions, ms: 0 });
+    // Nor is what is well refused at its first read.
+    for (let n = 0; n < 4; n++) {
+      site.fill(1);
+      site.untilEvicted();
+      fetch();
+      expect(site.await(site.read(site.broker, 2 * n))).toBe(2 * n + 2);
+    }
+    spy.mockRestore();
+    const healed = Array.from({ length: 8 }, fetch).at(-1);
+    expect(healed).toMatchObject({ partitions: positions.map(() => ({ ok: true })) });
+  },
+);
+
 test("reads do not pile up without end before a store that is slow", async () => {
   const world = new StillWorld();
   const index = () => sleep(world, 2_000).then(() => encodeIndex([]));
