@@ -62,6 +62,8 @@ export interface LeaseRequest extends GivingUp {
   readonly from?: "earliest" | "latest" | "earliestUnlessSet" | undefined;
   /** The node itself waits, and bounds how often: it does not count among the long polls. */
   readonly internal?: true;
+  /** Hears how each question for a partition has ended; null: well. A wait tells of no trouble, nor do the records of others. */
+  readonly onAsked?: ((logId: string, trouble: Refusal | null) => void) | undefined;
   /** Ends the wait at once; what was leased meanwhile is handed back and counts as no delivery. */
   readonly signal?: AbortSignal | undefined;
 }

@@ -113,6 +113,7 @@ export class Driver {
         await this.#waitAfter(thrown);
       }
     }
+    this.#history.forgetPartitions();
     await Promise.all(this.#deliveries.values());
     load.drivers -= 1;
   }
@@ -197,7 +198,7 @@ export class Driver {
   }
 
   async #lease(maxRecords: number, ms: number): Promise<Leased> {
-    const { broker, security, load } = this.#parts;
+    const { world, broker, security, load } = this.#parts;
     const { settings } = this.subscription;
     const { signal } = this.#stop;
     if (signal.aborted) return { ok: true, records: [], leaseMs: 0 };
@@ -214,7 +215,7 @@ export class Driver {
       maxRecords,
       maxBytes: Math.floor(Math.min(batchBytes.max, Math.max(batchBytes.min, share))),
       // After a fault it does not wait: an answer ends the problem.
-      waitMs: this.#history.problem === null ? ms : 0,
+      waitMs: this.#history.hasFault ? 0 : ms,
       leaseMs: this.#leaseMs,
       // Of partitions that are added later. Where the others begin was fixed when it was stored.
       from: "earliest",
@@ -222,6 +223,7 @@ export class Driver {
       deliveryLimit: settings.retry.attempts === null ? Infinity : leaseLimits.deliveryLimitMax,
       deadLetterTopic: settings.deadLetterTopic ?? undefined,
       internal: true,
+      onAsked: (logId, trouble) => this.#history.asked(logId, trouble?.detail ?? null, world.now()),
       signal,
     });
     const taken = granted(leased);

@@ -17,12 +17,19 @@ export interface Report {
   readonly attempts: readonly Attempt[];
 }
 
+interface Trouble {
+  readonly problem: string;
+  readonly since: number;
+}
+
 export class History implements Report {
   acknowledged = 0;
   givenUp = 0;
   readonly attempts: Attempt[] = [];
 
-  #fault: { readonly problem: string; readonly since: number } | null = null;
+  #fault: Trouble | null = null;
+  /** By log id, the oldest first: partitions that give nothing, while leases wait or bring the records of others. */
+  readonly #stuck = new Map<string, Trouble>();
   #refusedSince: number | null = null;
   /** When all records of the last request were given up; null: they were not. */
   #gaveUpAt: number | null = null;
@@ -30,7 +37,15 @@ export class History implements Report {
   #resumedAt: number | null = null;
 
   get problem(): string | null {
-    return this.#fault?.problem ?? null;
+    return this.#trouble?.problem ?? null;
+  }
+
+  get hasFault(): boolean {
+    return this.#fault !== null;
+  }
+
+  get #trouble(): Trouble | null {
+    return this.#fault ?? this.#stuck.values().next().value ?? null;
   }
 
   /** For how long its requests have failed without an acknowledgement, or it cannot lease; null: neither. */
@@ -38,11 +53,23 @@ export class History implements Report {
     const until = this.#gaveUpAt ?? now;
     if (this.#refusedSince !== null && now - until < toldAfterGivingUpMs)
       return until - (this.#resumedAt ?? this.#refusedSince);
-    return this.#fault && now - this.#fault.since;
+    return this.#trouble && now - this.#trouble.since;
   }
 
   cannotLease(problem: string, now: number): void {
-    this.#fault = { problem, since: this.#fault?.since ?? now };
+    this.#fault = { problem, since: this.#trouble?.since ?? now };
+    this.forgetPartitions();
+  }
+
+  /** `problem` null: the partition has answered. */
+  asked(logId: string, problem: string | null, now: number): void {
+    if (problem === null) this.#stuck.delete(logId);
+    else this.#stuck.set(logId, { problem, since: this.#stuck.get(logId)?.since ?? now });
+  }
+
+  /** The next lease may be of others. */
+  forgetPartitions(): void {
+    this.#stuck.clear();
   }
 
   leased(): void {

@@ -1,11 +1,15 @@
-// Subscriptions whose node has a disk that has failed, so that it hears of no more changes, or is full; or is cut off.
+// Subscriptions whose node has a disk that has failed, so that it hears of no more changes, or is full, or is cut off; and those
+// whose tier is down.
 
 import { expect, spyOn, test } from "bun:test";
 import { anonymous, callerOf } from "../../src/authorize.ts";
+import { refuse } from "../../src/errors.ts";
 import { Outbound } from "../../src/outbound.ts";
+import { Partition } from "../../src/partition/partition.ts";
 import { Push } from "../../src/push/push.ts";
 import { DiskHold } from "../../src/security/disk-hold.ts";
 import { Security } from "../../src/security/security.ts";
+import { batchOf } from "../broker/batches.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { must } from "../broker/harness.ts";
 import { loadShares } from "../shares/queue.ts";
@@ -111,3 +115,46 @@ test("one that stands still for a full disk says so", async () => {
   await cluster.eventually("the next record", () => send.mock.calls.length > 1);
   expect((await push.report(subscription)).problem).toBeNull();
 });
+
+test.each([[[0, 1]], [[1]]])(
+  "one says so whose partitions %j are out of reach in the tier, and for how long",
+  async (failing) => {
+    await loadShares();
+    const cluster = await BrokerCluster.of(1);
+    using send = spyOn(Outbound.prototype, "send").mockResolvedValue({
+      status: 204,
+      headers: {},
+      text: "",
+    });
+    const push = pushAt(cluster, 1);
+    const { topics } = cluster.broker(1);
+    must(await cluster.until(topics.create({ name: "t", partitions: 2 })));
+    const { subscription } = await cluster.until(subscribe(push, "b"));
+    const logIds = failing.map((partition) => `${topics.named("t")!.topicId}/${partition}`);
+    const fetch = Reflect.get(Partition.prototype, "fetch");
+    using outage = spyOn(Partition.prototype, "fetch").mockImplementation(function (
+      this: Partition,
+      from,
+    ) {
+      const fails = logIds.includes(this.logId);
+      return fails ? refuse("tier_unavailable", "Cannot read s3://b") : fetch.call(this, from);
+    });
+    const write = (partition: number) => {
+      const appends = [{ topic: "t", partition, batch: batchOf("a") }];
+      const how = { acks: "all", timeoutMs: 3_000, trusted: false } as const;
+      return cluster.until(cluster.broker(1).records.produce({ ...how, appends }));
+    };
+    await write(1);
+    for (let n = 0; n < 5; n++) {
+      await write(0);
+      await cluster.world.run(2_000);
+      expect((await push.report(subscription)).problem).toBe("Cannot read s3://b");
+    }
+    expect(push.samples()[0].value).toBeGreaterThan(9);
+
+    outage.mockRestore();
+    await cluster.eventually("all records", () => send.mock.calls.length === 6);
+    await cluster.world.run(100);
+    expect([(await push.report(subscription)).problem, push.samples()]).toEqual([null, []]);
+  },
+);

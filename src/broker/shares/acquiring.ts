@@ -54,6 +54,7 @@ export interface Wanted {
   readonly places: readonly Place[];
   readonly from?: LeaseRequest["from"];
   readonly signal?: LeaseRequest["signal"];
+  readonly onAsked?: LeaseRequest["onAsked"];
   /** What is asked for, by the group's configs as they are. */
   readonly demand: (configs: ShareConfigs) => Demand;
 }
@@ -262,6 +263,7 @@ export class Acquiring {
 
   #took(source: Source, taken: Taken): void {
     source.trouble = null;
+    this.#wanted.onAsked?.(source.log.logId, null);
     if (taken.isCutShort) this.#cutShort.add(source);
     if (taken.acquired.length > 0) this.#partitions.push({ ...source.place, outcome: taken });
     else if (source.state === "asked") source.state = "quiet";
@@ -289,5 +291,6 @@ export class Acquiring {
   #troubled(source: Source, refusal: Refusal): void {
     source.trouble = refusal;
     source.state = "later";
+    this.#wanted.onAsked?.(source.log.logId, refusal);
   }
 }

@@ -250,14 +250,14 @@ export class ShareService implements ShareVerbs {
     request: LeaseRequest & Waiting,
     topics: readonly Topic[],
   ): Promise<Leased | Refusal> {
-    const { groupId, from, signal } = request;
+    const { groupId, from, signal, onAsked } = request;
     const holder = Buffer.from(this.#parts.world.randomBytes(12)).toString("base64url");
     const demand = (configs: ShareConfigs) =>
       demandOf(configs, { ...request, holder, form: "records" });
     const places = topics.flatMap(placesOf);
     const names = new Map(topics.map(({ state }) => [state.topicId, state.name]));
     const acquired = await this.#acquire(
-      { groupId, where: "anywhere", places, from, demand, signal },
+      { groupId, where: "anywhere", places, from, demand, signal, onAsked },
       request,
     );
     if (!acquired.ok) return acquired;

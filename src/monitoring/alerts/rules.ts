@@ -181,7 +181,7 @@ export const rules: readonly Rule[] = [
     forSeconds: 0,
     summary: "Subscription {subscription} has been failing for {value} seconds",
     meaning:
-      "Its target is down or refuses. Records wait and are tried again; with a limit of attempts they become dead letters, or are skipped.",
+      "Its target is down or refuses, or a partition cannot be read. Records wait and are tried again; with a limit of attempts they become dead letters, or are skipped.",
     steps: [
       "`rivulet subscriptions describe NAME` shows the problem, and `rivulet subscriptions attempts NAME` what the target answered. If its key has ended, as after a rotation, store it again with a valid one.",
       "Mend the target, then try it: `rivulet subscriptions test NAME`. Delivery goes on by itself.",
