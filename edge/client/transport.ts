@@ -47,7 +47,9 @@ export interface Ask {
   readonly repeatable: boolean;
   /** Twice at the same time does no more than once either. */
   readonly hedgeable?: boolean;
-  readonly signal?: AbortSignal | undefined;
+  /** One that is a deadline may hear of the failures that it will cut short. */
+  readonly signal?:
+    (AbortSignal & { readonly onRetry?: (error: RivuletError) => void }) | undefined;
   /** Those that its body writes to, in order of first appearance. */
   readonly topics?: readonly string[];
   /** How long the node may wait before it answers, ms. */
@@ -118,6 +120,7 @@ export class Transport {
           unknown = error.sideEffects === "unknown";
           const delayMs = this.delayAfter(error, { before, repeatable: ask.repeatable });
           if (delayMs === null || this.environment.monotonic() + delayMs > until) throw error;
+          ask.signal?.onRetry?.(error);
           await pause(this.environment, delayMs, link.signal);
         }
       }

@@ -3,7 +3,7 @@
 import { RivuletError } from "../../../edge/client/client.ts";
 import type { World } from "../../world.ts";
 
-/** Aborts the signal of `work` after `ms`. */
+/** Aborts the signal of `work` after `ms`. The reason names the failure that the client was trying again, if any. */
 export async function withDeadline<T>(
   world: World,
   { ms, signal }: { readonly ms: number; readonly signal: AbortSignal },
@@ -12,22 +12,26 @@ export async function withDeadline<T>(
   signal.throwIfAborted();
   const own = new AbortController();
   const passOn = (): void => own.abort(signal.reason);
-  const timer = world.setTimer(ms, () => own.abort(timedOut(ms)));
+  let last: Error | null = null;
+  const onRetry = (error: Error): void => void (last = error);
+  const timer = world.setTimer(ms, () => own.abort(timedOut(ms, last)));
   signal.addEventListener("abort", passOn);
   try {
-    return await work(own.signal);
+    return await work(Object.assign(own.signal, { onRetry }));
   } finally {
     timer.cancel();
     signal.removeEventListener("abort", passOn);
   }
 }
 
-const timedOut = (ms: number): RivuletError =>
-  new RivuletError(`No answer came within ${Math.round(ms)} ms`, {
+function timedOut(ms: number, last: Error | null): RivuletError {
+  const why = last === null ? "" : `; the last failure: ${last.message}`;
+  return new RivuletError(`No answer came within ${Math.round(ms)} ms${why}`, {
     code: "attempt_timed_out",
     retryable: true,
     sideEffects: "unknown",
   });
+}
 
 /** Wakes those who wait now; a ring that nobody hears is forgotten. */
 export class Bell {
