@@ -265,6 +265,14 @@ export class DurableLog {
     this.#writeConfiguration();
   }
 
+  /** Of a replica that is alone and has no core yet. Nobody can lead without its vote, so no entry on its disk is ever replaced:
+   *  they count as committed without a write, which the disk may not take. False: a core must apply a change of members first. */
+  commitTail(): boolean {
+    if (this.configurations.changes.length > 0) return false;
+    this.#commitTo(this.#stored.lastIndex, this.#stored.lastTerm);
+    return true;
+  }
+
   /** A leader's snapshot is durable: the machine and the readers go on from there. */
   installed(snapshot: Snapshot): void {
     const { reset, logStartOffset, hasCopy } = openSnapshot(snapshot)!;

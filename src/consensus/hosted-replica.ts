@@ -367,11 +367,11 @@ export class HostedReplica implements Replica, LivenessListener {
     this.#elections.use();
   }
 
-  /** Commits what the last run of a sole voter left uncommitted; nothing to do for most. Resolves also when the disk takes
-   *  no write: then the records up to the recorded commit are readable. */
+  /** Commits what the last run of a sole voter left uncommitted; nothing to do for most. Waits for the disk only where that
+   *  holds a change of members, and resolves also if the write fails: then the records up to the recorded commit are readable. */
   async recoverTail(): Promise<void> {
     if (this.commitIndex >= this.lastIndex || this.#damage !== null || !this.#log.isAlone) return;
-    const settled = this.#waiters.untilTail();
+    const settled = this.#log.commitTail() ? null : this.#waiters.untilTail();
     this.#elections.use();
     await settled;
   }

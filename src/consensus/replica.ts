@@ -265,7 +265,7 @@ export interface ReplicaHost extends TripTimes {
   stored(logId: string): ReplicaState | null;
   /** Recovers a replica that the journal holds, O(1): its positions are known, its records are readable. The state
    *  machine is restored and replayed by the first lead(), so that a node of thousands of idle partitions starts at
-   *  once. A replica with an uncommitted tail campaigns here; open() resolves when that tail is committed.
+   *  once. A replica with an uncommitted tail campaigns here; open() resolves when that tail counts as committed.
    *  Rejects with storage_damaged when the recorded commit lies beyond the last entry (acknowledged data is gone), and no
    *  learner gives the rest (lost-tail.ts). */
   open(logId: string, machine: StateMachine): Promise<Replica>;

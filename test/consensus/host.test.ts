@@ -176,6 +176,7 @@ describe("open()", () => {
     const again = hostOf(w, journal);
     const machines = [new Recorder(), new Recorder(), new Recorder()];
     const opened = await w.until(Promise.all(machines.map((m, i) => again.open(`a/${i}`, m))));
+    await w.run(100);
     expect(journal.counters).toMatchObject({ flushes: 1, reads: 0 });
     expect(opened.map((r) => r.commitIndex)).toEqual([5, 5, 5].map(logIndex));
     expect(machines[0].applied).toEqual([]);
@@ -183,7 +184,7 @@ describe("open()", () => {
     expect(machines[0].applied).toEqual([2, 3, 4]);
   });
 
-  test("shows what was recorded as committed while the disk takes nothing, and the rest later", async () => {
+  test("shows its whole tail while the disk takes nothing, and leads later", async () => {
     const w = world();
     let journal = new ArrayJournal(w);
     const { replica } = await commands(w, hostOf(w, journal), "a/0", 3);
@@ -193,7 +194,8 @@ describe("open()", () => {
     journal.failNext = new Fault("storage_full", "no room");
     const machine = new Recorder();
     const opened = await w.until(hostOf(w, journal).open("a/0", machine));
-    expect(opened).toMatchObject({ commitIndex: 1, lastIndex: 4, ready: false });
+    await w.run(100);
+    expect(opened).toMatchObject({ commitIndex: 4, lastIndex: 4, ready: false });
     await w.until(opened.lead());
     expect(opened).toMatchObject({ commitIndex: 5, ready: true });
     expect(machine.applied).toEqual([2, 4]);

@@ -356,4 +356,11 @@ export const upkeepMutants: readonly Mutant[] = [
     replace: "    throw partedFrom(message, index);",
     test: "test/broker/parted-replica.test.ts",
   },
+  {
+    id: "upkeep: a replica that is alone needs a write to show its tail",
+    file: "src/consensus/durable-log.ts",
+    find: "this.#commitTo(this.#stored.lastIndex, this.#stored.lastTerm);",
+    replace: "",
+    test: "test/broker/unmarked-tail.test.ts",
+  },
 ];
