@@ -18,6 +18,7 @@ import type { CleanedPart } from "./cleaning/cleaned.ts";
 import { asBytes, asNumbers, faultOfNewFile, insertInto, textOf } from "./segment-file.ts";
 import { spanNumberColumns, spanNumbers, spanOfColumns } from "./segment-file.ts";
 import type { SegmentHead, Span, StoredState } from "./segment-file.ts";
+import { jobOf } from "./segment-job.ts";
 import type { Dead, LivingLog, LogBytes, LogName, SegmentDamage } from "./segments.ts";
 
 /** A living run, and where it lies; `id` is the span's in its file. */
@@ -123,6 +124,7 @@ export function catalogueOf(db: Connection): Catalogue {
   migrate(db, "catalogue");
   db.exec(secondCopy);
   db.exec("CREATE TABLE IF NOT EXISTS missing_file (name TEXT PRIMARY KEY)");
+  db.exec("CREATE TABLE IF NOT EXISTS given_up_file (name TEXT PRIMARY KEY)");
   db.exec(`CREATE INDEX IF NOT EXISTS file_candidates ON file (name) WHERE ${isCandidate}`);
   // Fails where a flipped bit in the header forbids writing, which the integrity check does not see.
   db.exec("DELETE FROM log WHERE 0");
@@ -297,11 +299,29 @@ export class Catalogue {
     });
   }
 
-  /** The names that it was told to miss(). */
-  missing(): string[] {
-    return this.#db
-      .all(`SELECT ${asBytes("name")} FROM missing_file`)
-      .map(([name]) => textOf(name));
+  /** Of its files, and of those that it was told to miss(). */
+  names(): string[] {
+    return [...this.#names("file"), ...this.#names("missing_file")];
+  }
+
+  /** The latest job among names(): the next must be later. */
+  lastJob(): number {
+    return this.names().reduce((last, name) => Math.max(last, jobOf(name)), 0);
+  }
+
+  /** What it was told to giveUp(), unless an older release has made another file of that name. */
+  givenUp(): string[] {
+    return this.#names("given_up_file WHERE name NOT IN (SELECT name FROM file)");
+  }
+
+  /** See given-up-segments.ts. Durable: the folder cannot tell it again. */
+  giveUp(names: readonly string[]): void {
+    this.#change(() => {
+      for (const name of names)
+        for (const table of ["missing_file", "given_up_file"])
+          this.#db.run(`REPLACE INTO ${table} VALUES (?)`, [name]);
+    });
+    this.#db.exec("PRAGMA wal_checkpoint");
   }
 
   /** Somebody took the files away, and may put them back: over newer ones, if their names were given again. */
@@ -320,9 +340,7 @@ export class Catalogue {
   }
 
   deadFiles(): string[] {
-    return this.#db
-      .all(`SELECT ${asBytes("name")} FROM file WHERE living_rows = 0 ORDER BY name`)
-      .map(([name]) => textOf(name));
+    return this.#names("file WHERE living_rows = 0 ORDER BY name");
   }
 
   close(): void {
@@ -406,6 +424,10 @@ export class Catalogue {
   #count(name: string): void {
     const sums = `living_bytes = ${living("coalesce(sum(bytes), 0)")}, living_rows = ${living("count(*)")}`;
     this.#db.run(`UPDATE file SET ${sums} WHERE name = ?1`, [name]);
+  }
+
+  #names(from: string): string[] {
+    return this.#db.all(`SELECT ${asBytes("name")} FROM ${from}`).map(([name]) => textOf(name));
   }
 
   #span(where: string, values: readonly SqlValue[]): PlacedSpan | null {

@@ -5,6 +5,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { openCatalogue } from "./catalogue.ts";
 import { openFlatFile } from "./flat-file.ts";
+import { setAsideGivenUp } from "./given-up-segments.ts";
 import { markSealed } from "./seal-mark.ts";
 import { LibsqlFiles } from "./segment-folder.ts";
 import { SegmentKeeper } from "./segment-keeper.ts";
@@ -13,9 +14,11 @@ import { serveVerbs } from "./worker-port.ts";
 serveVerbs(({ dir, mayMakeFolder }: { dir: string; mayMakeFolder: boolean }) => {
   const folder = join(dir, "segments");
   if (mayMakeFolder) mkdirSync(folder, { recursive: true });
+  const catalogue = openCatalogue(join(dir, "catalogue.db"));
   return new SegmentKeeper({
     files: new LibsqlFiles(folder),
-    catalogue: openCatalogue(join(dir, "catalogue.db")),
+    catalogue,
+    setAside: () => setAsideGivenUp(folder, catalogue),
     openFlat: (name) => openFlatFile(join(dir, name)),
     onSeal: (name) => markSealed(folder, name),
   });

@@ -40,6 +40,7 @@ export interface CompactorParts {
   readonly freeBytes: () => number;
   readonly onDamage: (log: ReplicaLog, range: DamagedRange) => void;
   readonly onCatalogueFault: ((fault: Fault) => void) | undefined;
+  readonly onSetAside: ((file: string) => void) | undefined;
   readonly onOutdated: ((detail: string) => void) | undefined;
 }
 
@@ -289,10 +290,11 @@ export class Compactor {
       logs = logs.map((one) => ({ ...one, partialIndex: table.logs.get(one.log)?.partial?.index }));
     for (const log of table.reserved)
       logs.push({ log, logId: "", firstIndex: 1, stateIndex: 0, sealedIndex: 0 });
-    const { bytes, lastIndexes, damage } = await segments.open(logs, (fault) => {
+    const { bytes, lastIndexes, damage, setAside } = await segments.open(logs, (fault) => {
       this.#parts.onCatalogueFault?.(fault);
       this.wake();
     });
+    for (const file of setAside) this.#parts.onSetAside?.(file);
     this.#follow(bytes);
     for (const range of damage) {
       const log = table.sealedAs(range.log);

@@ -63,6 +63,8 @@ export interface OpenJournalOptions extends Partial<JournalSettings> {
   readonly onFailed?: (fault: Fault) => void;
   /** Free space has fallen below its mark, and why clients are refused; null: it is above it again. */
   readonly onSpace?: (refusal: Fault | null) => void;
+  /** A segment that was given up has been put back, and now has this path (given-up-segments.ts). */
+  readonly onSetAside?: (file: string) => void;
   /** See Journal.outdated. */
   readonly onOutdated?: (detail: string) => void;
   /** See Journal.hasLostFlushes. Told before the first frame, behind which no opening finds that again; if it throws, that frame is
@@ -114,7 +116,7 @@ class OpenJournal implements Journal {
   #closing: Promise<void> | null = null;
 
   constructor(options: OpenJournalOptions, recovered: Recovered) {
-    const { world, store, slabs, onCatalogueFault, onFailed, onOutdated } = options;
+    const { world, store, slabs, onCatalogueFault, onFailed, onOutdated, onSetAside } = options;
     const { disk, segments } = store;
     const settings = journalSettings(options);
     const { table } = recovered;
@@ -163,7 +165,7 @@ class OpenJournal implements Journal {
     const busy = () => writer.queue.bytes > settings.flushBytesMax;
     const freeBytes = () => this.#space.freeBytes;
     const parts = { world, settings, table, wal, writer, reading, segments, space, files };
-    const told = { onDamage, onCatalogueFault, onOutdated };
+    const told = { onDamage, onCatalogueFault, onOutdated, onSetAside };
     const compactor = new Compactor({ ...parts, busy, freeBytes, ...told });
     this.#compactor = compactor;
     const seal = (log: ReplicaLog, index: number) => this.#seal(log, index);

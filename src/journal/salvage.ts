@@ -132,7 +132,7 @@ export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, 
     lastSealed: lastSealed(names),
   });
   const sources = flatSources(left.job(), parts.openFlat);
-  writeNow(files, sources.logs);
+  writeNow(parts, sources.logs);
   sources.close();
   const table = await tableOf(parts, left);
   if (!isUsable(table, parts)) {
@@ -176,8 +176,12 @@ export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, 
   return ends;
 }
 
-function writeNow(files: SegmentFiles, logs: readonly LogSource[]): SegmentHead[] {
-  const number = 1 + jobOf(files.list().at(-1) ?? "0");
+/** Not under the name of a segment that is missing: it may be put back. */
+function writeNow(
+  { files, lastCatalogue }: SalvageParts,
+  logs: readonly LogSource[],
+): SegmentHead[] {
+  const number = 1 + Math.max(jobOf(files.list().at(-1) ?? "0"), lastCatalogue?.lastJob() ?? 0);
   const steps = writeSegments(files, { number, merges: 0, logs });
   for (;;) {
     const step = steps.next();
@@ -189,30 +193,31 @@ function writeNow(files: SegmentFiles, logs: readonly LogSource[]): SegmentHead[
 function writeState(
   log: ReplicaLog,
   { index, parts }: Omit<StateCopy, "start">,
-  files: SegmentFiles,
+  into: SalvageParts,
 ): SegmentHead[] {
   const stored = parts.map(({ number, last, bytes }) => ({ index, part: number, last, bytes }));
   log.state = { index, parts: parts.map(() => null) };
-  return writeNow(files, [{ ...log.sealedName, bytes: 0, blocks: () => [], parts: () => stored }]);
+  return writeNow(into, [{ ...log.sealedName, bytes: 0, blocks: () => [], parts: () => stored }]);
 }
 
 /** Writes the state into a segment. The log then has its start. */
 function restoreState(
   log: ReplicaLog,
   { index, start, parts }: StateCopy,
-  files: SegmentFiles,
+  into: SalvageParts,
 ): void {
   if (start.index > log.lastIndex) log.reset(start);
   else log.advanceLogStart(start);
   log.durableStart = start;
-  writeState(log, { index, parts }, files);
+  writeState(log, { index, parts }, into);
 }
 
 const headsOf = (files: SegmentFiles): SegmentHead[] =>
   files.list().flatMap((name) => wholeHead(files, name) ?? []);
 
 /** A segment whose head is damaged is read by the catalogue alone, which is about to go: what lives in it gets a new file. */
-function rewriteHeadless({ files, lastCatalogue: last, onUnknownSegment }: SalvageParts): void {
+function rewriteHeadless(parts: SalvageParts): void {
+  const { files, lastCatalogue: last, onUnknownSegment } = parts;
   const known = new Set(last?.files().map(({ name }) => name));
   const headless = files.list().filter((name) => wholeHead(files, name) === null);
   for (const name of headless) if (!known.has(name)) onUnknownSegment?.(name);
@@ -222,7 +227,7 @@ function rewriteHeadless({ files, lastCatalogue: last, onUnknownSegment }: Salva
   const catalogue = catalogueOf(openSqlite(":memory:", "rw"));
   try {
     catalogue.enter([...headsOf(files), ...names.map((name) => rememberedHead(name, last))]);
-    for (const name of names) writeNow(files, readableIn(name, { files, catalogue }));
+    for (const name of names) writeNow(parts, readableIn(name, { files, catalogue }));
   } finally {
     catalogue.close();
   }
@@ -301,12 +306,12 @@ async function tableOf(parts: SalvageParts, left: FlatRemains): Promise<LogTable
       const others = copies.filter(({ replica }) => left.mayBeOf(replica, log.logId));
       const stateFiles = new StateFiles({ disk: parts.disk, table });
       const state = await receiversState(log, { ...sealed, saved, copies: others, stateFiles });
-      if (state !== null) catalogue.enter(writeState(log, state, files));
+      if (state !== null) catalogue.enter(writeState(log, state, parts));
       else if (left.bareCopies.has(number) && log.lastIndex === log.cleaned.index)
         parts.onBareCopy?.(log.logId);
     }
     if (log.logId === metadataLogId && metadataCopy !== null && isNewer(metadataCopy, log))
-      restoreState(log, metadataCopy, files);
+      restoreState(log, metadataCopy, parts);
     if (lastMissingIndex > log.snapshotIndex) onHole?.(log.logId);
     if (left.dropped.has(number)) table.logs.delete(number);
     else tellLostStart(log, catalogue.spanAt(number, firstIndex), parts);
@@ -314,14 +319,14 @@ async function tableOf(parts: SalvageParts, left: FlatRemains): Promise<LogTable
   const logs = [...table.logs.values()];
   const known = new Set(logs.map(({ logId }) => logId));
   if (metadataCopy !== null && !known.has(metadataLogId))
-    restoreState(addLog(table, table.nextLog, metadataLogId), metadataCopy, files);
+    restoreState(addLog(table, table.nextLog, metadataLogId), metadataCopy, parts);
   for (const logId of parts.logIds) if (!known.has(logId)) addLog(table, table.nextLog, logId);
   try {
     if (!isUsable(table, parts)) return table;
     nameReplicas(table, parts, sealed);
     for (const log of table.logs.values().filter(({ logId }) => holdsRecords(logId))) {
       const found = (await parts.findState?.(remainsOf(log, sealed, lastCatalogue))) ?? null;
-      if (found !== null) restoreState(log, found, files);
+      if (found !== null) restoreState(log, found, parts);
     }
     onRead?.(() => logs.map((log) => [log.logId, wholeEntries(log, sealed)]));
     return table;

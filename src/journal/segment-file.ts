@@ -100,6 +100,7 @@ export interface SegmentReader {
 
 /** The folder of segments. */
 export interface SegmentFiles {
+  /** Ascending. */
   list(): string[];
   create(name: string): SegmentWriter;
   /** Null when there is no such file. Throws Unreadable, as every read may. */

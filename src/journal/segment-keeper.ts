@@ -44,6 +44,8 @@ export interface KeeperParts {
   readonly openFlat: (name: string) => FlatFile;
   /** Told the name of a flat file before a segment is made from it. If it throws, none is. */
   readonly onSeal?: (name: string) => void;
+  /** Called before the folder is read: see setAsideGivenUp(). */
+  readonly setAside?: () => string[];
   readonly filesPerMerge?: number;
 }
 
@@ -57,6 +59,7 @@ export class SegmentKeeper {
   readonly #catalogue: Catalogue;
   readonly #openFlat: (name: string) => FlatFile;
   readonly #onSeal: KeeperParts["onSeal"];
+  readonly #setAside: KeeperParts["setAside"];
   readonly #filesPerMerge: number;
   #nextJob = 1;
   /** open() has succeeded: until then `#nextJob` may be the name of a file that lives. */
@@ -78,15 +81,16 @@ export class SegmentKeeper {
     this.#catalogue = parts.catalogue;
     this.#openFlat = parts.openFlat;
     this.#onSeal = parts.onSeal;
+    this.#setAside = parts.setAside;
     this.#filesPerMerge = parts.filesPerMerge ?? filesPerMerge;
     this.#deaths = new SegmentDeaths(parts.files, parts.catalogue);
   }
 
   open(logs: readonly LivingLog[]): SegmentsFound {
+    const setAside = this.#setAside?.() ?? [];
     const found = this.#files.list();
     const known = this.#catalogue.files().map(({ name }) => name);
-    const given = [...found, ...known, ...this.#catalogue.missing()];
-    this.#nextJob = 1 + given.reduce((last, name) => Math.max(last, jobOf(name)), 0);
+    this.#nextJob = 1 + Math.max(jobOf(found.at(-1) ?? ""), this.#catalogue.lastJob());
     for (const { cleaned } of logs)
       this.#nextJob = Math.max(this.#nextJob, cleaned?.rewritten.job ?? 0);
     const [inFolder, inCatalogue] = [new Set(found), new Set(known)];
@@ -110,7 +114,7 @@ export class SegmentKeeper {
     this.#isOpen = true;
     const lastOf = (log: number) => this.#catalogue.spanBefore(log, Number.MAX_SAFE_INTEGER);
     const lastIndexes = new Map(logs.map(({ log }) => [log, lastOf(log)?.lastIndex ?? 0]));
-    return { bytes: this.#catalogue.bytes(logs), lastIndexes, damage };
+    return { bytes: this.#catalogue.bytes(logs), lastIndexes, damage, setAside };
   }
 
   #checkOpen(): void {

@@ -250,6 +250,8 @@ export interface SegmentsFound {
   readonly lastIndexes: ReadonlyMap<number, number>;
   /** Living ranges that no whole segment has. */
   readonly damage: readonly SegmentDamage[];
+  /** New paths of segments that were given up, and put back (given-up-segments.ts). */
+  readonly setAside: readonly string[];
 }
 
 /** Batch bytes that segments hold of a log. */

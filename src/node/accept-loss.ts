@@ -28,6 +28,7 @@ import { partsOf, partsToStore } from "../consensus/state-parts.ts";
 import { Fault, isDamaged } from "../errors.ts";
 import { openCatalogue } from "../journal/catalogue.ts";
 import { openFlatFile } from "../journal/flat-file.ts";
+import { absentSegments, noteGivenUp, setAsideGivenUp } from "../journal/given-up-segments.ts";
 import type { Journal } from "../journal/journal.ts";
 import { recover } from "../journal/recovery.ts";
 import { salvage, type SalvageParts } from "../journal/salvage.ts";
@@ -36,6 +37,7 @@ import { hasLostState } from "../journal/state-copies.ts";
 import type { Levels } from "../levels.ts";
 import { offsetsSkipped } from "../quantities.ts";
 import type { World } from "../world.ts";
+import { tellJournalEvents } from "./damage-lines.ts";
 import { isMember, journalFolder, lossFile, writeWhole, type Identity } from "./data-folder.ts";
 import { writePeers } from "./known-peers.ts";
 import { silentLog, type Log } from "./logs.ts";
@@ -256,15 +258,19 @@ async function salvageLogs(
   const folder = journalFolder(dir);
   const isKept = (logId: string): boolean => parts.only?.emptied?.has(logId) !== true;
   const partitionOf = (logId: string) => (places.has(logId) ? nameOf(places.get(logId)!) : logId);
-  mkdirSync(join(folder, "segments"), { recursive: true });
+  const [segments, cataloguePath] = [join(folder, "segments"), join(folder, "catalogue.db")];
+  mkdirSync(segments, { recursive: true });
+  const lastCatalogue = openCatalogue(cataloguePath);
+  setAsideGivenUp(segments, lastCatalogue).forEach(tellJournalEvents(log).onSetAside);
+  const absent = absentSegments(segments, lastCatalogue);
   const ends = await salvage({
     world,
     disk,
-    files: new LibsqlFiles(join(folder, "segments")),
+    files: new LibsqlFiles(segments),
     openFlat: (name) => openFlatFile(join(folder, name)),
     metadataLogId: controllerLogId,
     logIds: places.keys(),
-    lastCatalogue: openCatalogue(join(folder, "catalogue.db")),
+    lastCatalogue,
     holdsRecords: (logId) =>
       isKept(logId) && places.has(logId) && !isInternalTopic(places.get(logId)!.topic),
     findState: async (remains) => {
@@ -288,6 +294,7 @@ async function salvageLogs(
     };
     log.write("warn", "Records may be lost", facts);
   }
+  noteGivenUp(cataloguePath, absent);
 }
 
 async function giveUpCommands(

@@ -24,6 +24,9 @@ export function tellDamage(journal: Journal, log: Log): void {
   if (detail !== "") log.write("warn", "The journal has something to say", { detail });
 }
 
+const segmentSetAside =
+  "A segment was put back after --accept-loss had given it up. It could hide newer records, so it is renamed, and its records are not served";
+
 /** What the journal meets while it is open. */
 export function tellJournalEvents(log: Log) {
   return {
@@ -35,6 +38,7 @@ export function tellJournalEvents(log: Log) {
         ? log.write("info", "The disk has room again")
         : log.write("error", "The disk is full: records are refused", { detail: refusal.message }),
     onOutdated: (detail) => log.write("error", "Records are missing", { detail }),
+    onSetAside: (file) => log.write("error", segmentSetAside, { file }),
   } satisfies Partial<OpenJournalOptions>;
 }
 

@@ -1,10 +1,13 @@
-// What an accepted loss makes of a state that lies in two segments, as after a seal or a merge that was done again.
+// What an accepted loss makes of a state that lies in two segments, as after a seal or a merge that was done again;
+// and how it names its own segments.
 
 import { expect, test } from "bun:test";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
+import { catalogueOf } from "../../src/journal/catalogue.ts";
 import { flatFile } from "../../src/journal/memory-store.ts";
 import { openJournal } from "../../src/journal/open-journal.ts";
 import { salvage, type StateCopy } from "../../src/journal/salvage.ts";
+import { openSqlite } from "../../src/journal/sqlite.ts";
 import { logIndex, offset, term } from "../../src/quantities.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { entryOf } from "./entries.ts";
@@ -38,4 +41,21 @@ test("salvage() keeps a whole state whose copy in an older segment is damaged", 
   const journal = await open();
   const state = await world.until(readState(journal, journal.state(replica)));
   expect(state).toEqual({ index, bytes: part().bytes });
+});
+
+test("salvage() gives no segment the name of one that is missing", async () => {
+  const [world, store] = [new VirtualWorld(1), new SimulatedStore({ random: () => 0.5 })];
+  const [{ disk }, { files }] = [store, store.segments];
+  const lastCatalogue = catalogueOf(openSqlite(":memory:", "rw"));
+  lastCatalogue.miss(["0000000001-0"]);
+  const start = { index: logIndex(2), prevTerm: term(1), offset: offset(1) };
+  const parts = [{ number: 0, last: true, bytes: Buffer.from("topics") }];
+  const known = {
+    metadataCopy: { index: 1, start, parts },
+    metadataLogId: "controller",
+    logIds: [],
+  };
+  const openFlat = (name: string) => flatFile(disk, name);
+  await world.until(salvage({ world, disk, files, openFlat, lastCatalogue, ...known }));
+  expect(files.list()).toEqual(["0000000002-0"]);
 });

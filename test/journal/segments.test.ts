@@ -270,6 +270,7 @@ for (const [form, make] of [
           bytes: [{ log: 3, bytes: bytesIn(entriesFrom(1, 60)) }],
           lastIndexes: new Map([[3, 60]]),
           damage: [],
+          setAside: [],
         });
         const read = await readAll(bench.segments, orders, { end: 61 });
         expect(read.map(plain)).toEqual(entriesFrom(1, 60).map(plain));

@@ -3,13 +3,15 @@
 import { Database } from "bun:sqlite";
 import { afterAll, expect, setDefaultTimeout, test as serial } from "bun:test";
 import { randomBytes } from "node:crypto";
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
+import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { rowKinds } from "../../src/journal/control-rows.ts";
 import { openFlatFile } from "../../src/journal/flat-file.ts";
 import { eachHead } from "../../src/journal/flat-source.ts";
 import { pageBytes } from "../../src/journal/page-reader.ts";
+import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
 import { verifyFolder } from "../../src/journal/verify.ts";
 import { startNode, type RunningNode } from "../../src/node/node.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
@@ -172,6 +174,30 @@ test("the records before a segment that is lost are not taken for deleted", asyn
   await site.live(async (node) => expect(await read(node)).toEqual([0, 1, "storage_damaged"]), {
     acceptLoss: true,
   });
+});
+
+test.each([
+  ["a usual start", false],
+  ["a second loss", true],
+])("a segment that is put back after the loss hides no record at %s", async (_, acceptLoss) => {
+  const site = new Site();
+  await site.live(({ broker }) => broker.topics.create({ name: "t", partitions: 1, configs: {} }));
+  for (const count of [2, 1, 1, 3]) await site.live((node) => write(node, count));
+  await site.live(() => Promise.resolve());
+  const folder = join(site.journal, "segments");
+  const away = new LibsqlFiles(folder).list().slice(-3);
+  for (const name of away) renameSync(join(folder, `${name}.db`), join(site.dir, name));
+  site.loseNewest();
+  await site.live((node) => write(node, 3), { acceptLoss: true });
+  await site.live(() => Promise.resolve());
+  for (const name of away) renameSync(join(site.dir, name), join(folder, `${name}.db`));
+  if (acceptLoss) site.loseNewest();
+  const all = [0, 1, ...upTo(5, 2).map((offset) => offset + offsetsSkipped)];
+  await site.live(async (node) => expect(await read(node)).toEqual(all), { acceptLoss });
+  expect(readdirSync(folder).filter((name) => name.endsWith(".db.given-up"))).toHaveLength(3);
+  expect(site.errors.filter((line) => line.includes("was put back"))).toHaveLength(3);
+  await site.live(async (node) => expect(await read(node)).toEqual(all));
+  expect(verifyFolder(site.dir)).toMatchObject({ damage: [] });
 });
 
 /** Offsets 1 to 3 and the state lie in a segment that `harm` gets, 4 in the next one. */

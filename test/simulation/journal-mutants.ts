@@ -228,7 +228,7 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "an accepted loss forgets what was tiered",
     file: "src/journal/salvage.ts",
-    find: "if (found !== null) restoreState(log, found, files);",
+    find: "if (found !== null) restoreState(log, found, parts);",
     replace: "",
     test: "test/node/accept-loss-freed.test.ts",
   },

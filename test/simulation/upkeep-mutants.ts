@@ -363,4 +363,18 @@ export const upkeepMutants: readonly Mutant[] = [
     replace: "",
     test: "test/broker/unmarked-tail.test.ts",
   },
+  {
+    id: "upkeep: a segment that was given up is entered when it is put back",
+    file: "src/journal/segment-keeper.ts",
+    find: "this.#setAside?.() ?? []",
+    replace: "[] as string[]",
+    test: "test/node/accept-loss-freed.test.ts",
+  },
+  {
+    id: "upkeep: a salvage gives the name of a missing segment again",
+    file: "src/journal/salvage.ts",
+    find: "lastCatalogue?.lastJob() ?? 0",
+    replace: "0",
+    test: "test/journal/salvage.test.ts",
+  },
 ];
