@@ -82,6 +82,12 @@ export class CleanupDefaults {
     return this.#hasHeardAll() && !this.#differences().some(({ name }) => used.includes(name));
   }
 
+  /** After compare(): each has answered since this node's start, also those that are down now. */
+  knowsAllMembers(): boolean {
+    const { controller, nodeId } = this.#parts;
+    return controller.state.nodes.keys().every((id) => id === nodeId || this.#heard.has(id));
+  }
+
   /** The longest that a member was last heard to have, ms; Infinity before each that can be reached was heard. Asks them anew, for
    *  the next time. */
   longestMs(lifetime: Lifetime): number {

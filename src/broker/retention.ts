@@ -22,13 +22,16 @@ import type { Topic, Topics } from "./topics.ts";
 const cutWaitMsMax = 3_000;
 /** Before the first round, ms: a node that restarts more often than its interval would never have one. */
 const firstWaitMsMax = 300_000;
+/** Before one more round after a restart, for a node that does not last that long either, ms. One that never runs for a minute
+ *  cannot tell that time passes. */
+const earlyWaitMs = 60_000;
 
 export interface RetentionParts {
   readonly world: World;
   readonly settings: BrokerSettings;
   readonly controller: Controller;
   readonly sessions: Pick<Sessions, "catchUp">;
-  readonly defaults: Pick<CleanupDefaults, "compare" | "allows">;
+  readonly defaults: Pick<CleanupDefaults, "compare" | "allows" | "knowsAllMembers">;
   readonly topics: Topics;
   readonly logs: PartitionLogs;
   readonly journal: Journal;
@@ -47,6 +50,7 @@ interface Candidate {
 export class Retention {
   readonly #parts: RetentionParts;
   #timer: Timer | null = null;
+  #earlyTimer: Timer | null = null;
   #round: Promise<void> | null = null;
   /** Logs whose cut is under way, perhaps since an earlier round. */
   readonly #cutting = new Set<string>();
@@ -60,12 +64,11 @@ export class Retention {
   }
 
   /** Begins the rounds; the first one waits too, so that a start stays fast. */
-  start(waitMsMax = firstWaitMsMax): void {
-    if (this.#stopped) return;
-    const { world, settings } = this.#parts;
-    this.#timer = world.setTimer(Math.min(settings.retentionCheckMs, waitMsMax), () => {
-      void this.run().then(() => this.start(Infinity));
-    });
+  start(): void {
+    const { world, settings, topics } = this.#parts;
+    this.#runAfter(Math.min(settings.retentionCheckMs, firstWaitMsMax));
+    if (settings.retentionCheckMs > earlyWaitMs && topics.names().length > 0)
+      this.#earlyTimer = world.setTimer(earlyWaitMs, () => void this.#runEarly());
   }
 
   /** One round, or the one that is under way. Never rejects. */
@@ -80,7 +83,23 @@ export class Retention {
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#timer?.cancel();
+    this.#earlyTimer?.cancel();
     await this.#round;
+  }
+
+  #runAfter(waitMs: number): void {
+    if (this.#stopped) return;
+    const { world, settings } = this.#parts;
+    this.#timer = world.setTimer(waitMs, () => {
+      void this.run().then(() => this.#runAfter(settings.retentionCheckMs));
+    });
+  }
+
+  /** Not while a member is unheard: it may start later, with the default that this node was meant to have. */
+  async #runEarly(): Promise<void> {
+    const { defaults } = this.#parts;
+    await defaults.compare();
+    if (defaults.knowsAllMembers() && !this.#stopped) await this.run();
   }
 
   async #runOnce(): Promise<void> {

@@ -64,3 +64,36 @@ test("records expire on a node that never runs for a whole interval of retention
   }
   expect(await cluster.until(cluster.read(1, "t"))).toBe("offset_out_of_range");
 }, 60_000);
+
+test.each([1, 3])(
+  "records expire on %d nodes that never run for five minutes",
+  async (count) => {
+    const cluster = await BrokerCluster.of(count);
+    const topic = { name: "t", configs: { "retention.ms": "10000" } };
+    granted(await cluster.until(cluster.broker(1).topics.create(topic)));
+    const batch = batchOf({ value: "x", timestamp: cluster.world.now() });
+    granted((await cluster.until(cluster.broker(1).records.produce(produce("t", batch))))[0]);
+    for (let life = 0; life < 2; life += 1) {
+      for (const node of cluster.nodes) node.crash();
+      await cluster.until(Promise.all(cluster.nodes.map((node) => node.start())));
+      await cluster.world.run(70_000);
+    }
+    expect(await cluster.until(cluster.read(1, "t"))).toBe("offset_out_of_range");
+  },
+  60_000,
+);
+
+test("a member that starts minutes after the others still has its say in the defaults", async () => {
+  const cluster = await BrokerCluster.of(3);
+  granted(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas: [[1]] })));
+  const batch = batchOf({ value: "x", timestamp: cluster.world.now() });
+  granted((await cluster.until(cluster.broker(1).records.produce(produce("t", batch))))[0]);
+  for (const node of cluster.nodes) node.crash();
+  const mistaken = [cluster.node(1), cluster.node(2)];
+  for (const node of mistaken) node.settings = { "log.retention.ms": "10000" };
+  await cluster.until(Promise.all(mistaken.map((node) => node.start())));
+  await cluster.world.run(240_000);
+  await cluster.until(cluster.node(3).start());
+  await cluster.world.run(120_000);
+  expect(await cluster.until(cluster.read(1, "t"))).toEqual(["x"]);
+}, 60_000);

@@ -377,4 +377,11 @@ export const upkeepMutants: readonly Mutant[] = [
     replace: "0",
     test: "test/journal/salvage.test.ts",
   },
+  {
+    id: "upkeep: retention's early round does not wait for a member that is down",
+    file: "src/broker/retention.ts",
+    find: "defaults.knowsAllMembers() && ",
+    replace: "",
+    test: "test/broker/idle-retention.test.ts",
+  },
 ];
