@@ -74,7 +74,7 @@ export const backupCommands: readonly Command[] = [
     about: `Deletes old backups and the objects that no other needs. Needs no cluster, and may run beside a backup.\n${location}`,
     options: ["keep", "dryRun", "json"],
     examples: [
-      ["rivulet backup prune s3://backups/shop --keep 30d", "the newest stays in any case"],
+      ["rivulet backup prune s3://backups/shop --keep 30d", "counted back from the newest"],
     ],
     load: async () => (await import("./backup.ts")).pruneBackups,
   },

@@ -43,11 +43,10 @@ export async function takeBackups(call: Invocation): Promise<number> {
     let dueAt = world.monotonic() + (everyMs ?? 0);
     try {
       const isFull = options.full && runs === 0;
-      const takenAt = await withCluster(call, (cluster) =>
+      await withCluster(call, (cluster) =>
         takeBackup(call, { cluster, archive }, { isFull, everyMs }),
       );
-      // By the earlier clock: one that is ahead would delete all older backups.
-      if (options.keep !== null) await pruneAndTell(call, archive, Math.min(takenAt, world.now()));
+      if (options.keep !== null) await pruneAndTell(call, archive);
     } catch (thrown) {
       if (runs === 0 || !(thrown instanceof Failure || thrown instanceof Fault)) throw thrown;
       say(call, `This backup has failed, and will be tried again. ${thrown.message}`);
@@ -65,12 +64,11 @@ function refuseDataFolder(dir: string): void {
   if (dirname(dir) !== dir) refuseDataFolder(dirname(dir));
 }
 
-/** Resolves with its time, which is the cluster's. */
 async function takeBackup(
   call: Invocation,
   parts: { readonly cluster: Cluster; readonly archive: Archive },
   how: { readonly isFull: boolean; readonly everyMs: number | null },
-): Promise<number> {
+): Promise<void> {
   const { backupTopics: topics, storedIn, withCredentials } = call.options;
   const meter = meterOf(call, "Copied");
   const wish = { topics, storedIn, withCredentials, ...how };
@@ -89,7 +87,6 @@ async function takeBackup(
     { ...summary, addedBytes: added.bytes, ms: added.ms, notes },
     `Backup ${summary.number} of ${dateOf(summary.takenAt)}: ${plural(summary.topics, "topic")}, ${plural(summary.groups, "group")}, ${byteText(summary.bytes)}. ${words}`,
   );
-  return summary.takenAt;
 }
 
 const titles = {
@@ -161,13 +158,16 @@ export async function verifyBackups(call: Invocation): Promise<number> {
 
 export async function pruneBackups(call: Invocation): Promise<number> {
   if (call.options.keep === null) throw new WrongUsage("--keep TIME is needed, like --keep 30d");
-  await pruneAndTell(call, archiveOf(call), world.now());
+  await pruneAndTell(call, archiveOf(call));
   return 0;
 }
 
-async function pruneAndTell(call: Invocation, archive: Archive, now: number): Promise<void> {
+async function pruneAndTell(call: Invocation, archive: Archive): Promise<void> {
   const { keep, dryRun: isDryRun } = call.options;
-  const gone = await prune(archive, { before: now - keep!, isDryRun });
+  const { takenAt } = await archive.summary((await numbersIn(archive)).at(-1)!);
+  // By the earlier clock, the cluster's or this one: one that is ahead would delete all older backups.
+  const before = Math.min(takenAt, world.now()) - keep!;
+  const gone = await prune(archive, { before, isDryRun });
   const what = `${plural(gone.backups, "backup")} and ${plural(gone.objects, "object")}`;
   await tell(call, { pruned: gone }, `${isDryRun ? "Would delete" : "Deleted"} ${what}.`);
 }
