@@ -246,6 +246,13 @@ export class Catalogue {
     return logs.map(({ log }) => ({ log, bytes: Number(this.#db.scalar(sum, [log])) }));
   }
 
+  /** Batch bytes and last index of all logs that have entries here, by number. */
+  totals(): Map<number, { readonly bytes: number; readonly lastIndex: number }> {
+    const all = `SELECT ${asNumbers("log")}, sum(bytes), CAST(max(last_idx) AS NUMERIC) FROM segment GROUP BY log`;
+    const rows = this.#db.all(all).map((row) => row.map(Number));
+    return new Map(rows.map(([log, bytes, lastIndex]) => [log, { bytes, lastIndex }]));
+  }
+
   /** Enters whole files. Their spans take the place of what older jobs have there; states that were merged no longer lie
    *  in the files `merged`. `measure` tells the batch bytes in what is left of a span that they cover in part: with an
    *  estimate, retention by size would delete too much. Without it such a rest counts as empty. */

@@ -112,9 +112,10 @@ export class SegmentKeeper {
     // A file without a whole head was never finished, or it is damaged, and may be what is missed.
     if (damage.length === 0) this.#files.remove(broken.filter((name) => !inCatalogue.has(name)));
     this.#isOpen = true;
-    const lastOf = (log: number) => this.#catalogue.spanBefore(log, Number.MAX_SAFE_INTEGER);
-    const lastIndexes = new Map(logs.map(({ log }) => [log, lastOf(log)?.lastIndex ?? 0]));
-    return { bytes: this.#catalogue.bytes(logs), lastIndexes, damage, setAside };
+    const totals = this.#catalogue.totals();
+    const bytes = logs.map(({ log }) => ({ log, bytes: totals.get(log)?.bytes ?? 0 }));
+    const lastIndexes = new Map(logs.map(({ log }) => [log, totals.get(log)?.lastIndex ?? 0]));
+    return { bytes, lastIndexes, damage, setAside };
   }
 
   #checkOpen(): void {
