@@ -4,6 +4,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { openCatalogue } from "./catalogue.ts";
+import { segmentsName } from "./disk.ts";
 import { openFlatFile } from "./flat-file.ts";
 import { setAsideGivenUp } from "./given-up-segments.ts";
 import { markSealed } from "./seal-mark.ts";
@@ -12,7 +13,7 @@ import { SegmentKeeper } from "./segment-keeper.ts";
 import { serveVerbs } from "./worker-port.ts";
 
 serveVerbs(({ dir, mayMakeFolder }: { dir: string; mayMakeFolder: boolean }) => {
-  const folder = join(dir, "segments");
+  const folder = join(dir, segmentsName);
   if (mayMakeFolder) mkdirSync(folder, { recursive: true });
   const catalogue = openCatalogue(join(dir, "catalogue.db"));
   return new SegmentKeeper({

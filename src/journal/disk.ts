@@ -20,6 +20,8 @@ export const zeroBytes = new Uint8Array(8_192);
 
 /** A file that only keeps room, for when others have filled the volume (file-disk.ts). */
 export const ballastName = "ballast";
+/** The folder of sealed data, beside the flat files (segment-folder.ts). */
+export const segmentsName = "segments";
 /** Of small files, as many as there are partitions (state-copies.ts). */
 export const stateCopyPrefix = "state-copy-";
 

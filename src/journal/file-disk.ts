@@ -30,6 +30,7 @@ import {
   type Disk,
   type FoundFile,
   type Piece,
+  segmentsName,
 } from "./disk.ts";
 import type { AppendBody, WriteVerbs } from "./write-worker.ts";
 
@@ -80,8 +81,8 @@ export class FileDisk implements Disk {
       names.some((name) => walNumber(name) !== null) && !(await isWritten(join(dir, ballast.name)));
     if (hasLostBallast && this.#ballastBytes === 0)
       this.#doubt ??= { freeBytes: 0, looksUntilTrial: 0 };
-    const sealed = names.includes("segments") ? await readdir(join(dir, "segments")) : [];
-    for (const name of sealed) if (markNumber(name) !== null) names.push(`segments/${name}`);
+    const sealed = names.includes(segmentsName) ? await readdir(join(dir, segmentsName)) : [];
+    for (const name of sealed) if (markNumber(name) !== null) names.push(`${segmentsName}/${name}`);
     const sizes = await Promise.all(
       names.map((name) => (walNumber(name) === null ? sizeOrZero : sizeOf)(join(dir, name))),
     );
@@ -203,7 +204,7 @@ export class FileDisk implements Disk {
     const [volume, flat, sealed] = await Promise.all([
       statfs(dir),
       bytesIn(dir),
-      bytesIn(join(dir, "segments")),
+      bytesIn(join(dir, segmentsName)),
     ]);
     const usedBytes = flat + sealed;
     const freeBytes = volume.bavail * volume.bsize;

@@ -13,7 +13,7 @@ import { privateSlice } from "../bytes/slab-pool.ts";
 import { Fault } from "../errors.ts";
 import { followCheckpoint } from "./checkpoint.ts";
 import { rowKinds } from "./control-rows.ts";
-import type { Disk, FoundFile } from "./disk.ts";
+import { segmentsName, type Disk, type FoundFile } from "./disk.ts";
 import { frameFlags, isOtherFormat, type LogRow, type RowHead } from "./frame.ts";
 import { FrameReader, readLater, type FileReading } from "./frame-reader.ts";
 import { offsetsBehindLoss } from "./journal.ts";
@@ -115,7 +115,7 @@ class Recovery {
     const files: FlatFile[] = [];
     for (const { name, bytes } of found) {
       if (/^(?:journal|sealed)-.*\.db$/.test(name)) throw formerFormat(name);
-      this.#wasUsed ||= name === "segments";
+      this.#wasUsed ||= name === segmentsName;
       const number = walNumber(name);
       if (number !== null) files.push({ name, bytes, number });
     }

@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import { serveVerbs, Transferred } from "./worker-port.ts";
 import { readCatalogue } from "./catalogue.ts";
+import { segmentsName } from "./disk.ts";
 import { ReadAhead } from "./read-ahead.ts";
 import { LibsqlFiles } from "./segment-folder.ts";
 import { SegmentReading, type BlockPage } from "./segment-reading.ts";
@@ -10,7 +11,7 @@ import type { SegmentRead } from "./segments.ts";
 
 serveVerbs((dir: string) => {
   const catalogue = readCatalogue(join(dir, "catalogue.db"));
-  const reading = new SegmentReading(new LibsqlFiles(join(dir, "segments")), catalogue);
+  const reading = new SegmentReading(new LibsqlFiles(join(dir, segmentsName)), catalogue);
   const pages = new ReadAhead({
     read: reading.read.bind(reading),
     version: () => catalogue.version(),

@@ -16,7 +16,7 @@ import { firstWholeIndex, type Damage } from "./journal.ts";
 import { logIndex, offset, localReplicaId } from "../quantities.ts";
 import { seedOf } from "./block.ts";
 import { holesAmong } from "./catalogue.ts";
-import type { FoundFile } from "./disk.ts";
+import { segmentsName, type FoundFile } from "./disk.ts";
 import { followCheckpoint } from "./checkpoint.ts";
 import { entryKindOf, rowKinds, unpackIdentity } from "./control-rows.ts";
 import type { RowHead } from "./frame.ts";
@@ -97,11 +97,11 @@ class Verification {
   run(): Omit<VerifyReport, "dir"> {
     const flat = this.#list((name) => walNumber(name) !== null);
     const copies = this.#list((name) => copyOfName(name) !== null);
-    const folder = join(this.#dir, "segments");
+    const folder = join(this.#dir, segmentsName);
     const segments = isThere(folder) ? new LibsqlFiles(folder) : null;
     const sealed = (segments?.list() ?? []).map((name) => {
       const { size } = statSync(join(folder, `${name}.db`));
-      return { name: `segments/${name}.db`, bytes: size, segment: name };
+      return { name: segmentPath(name), bytes: size, segment: name };
     });
     const files = [...flat, ...sealed.map(({ name, bytes }) => ({ name, bytes })), ...copies];
     const bytesTotal = files.reduce((sum, { bytes }) => sum + bytes, 0);
@@ -117,7 +117,7 @@ class Verification {
     segments?.forget(sealed.map(({ segment }) => segment));
     this.#verifyComplete();
     for (const one of this.#sealedDamage)
-      this.#damage.push(sealedDamage(`segments/${one.file}.db`, one));
+      this.#damage.push(sealedDamage(segmentPath(one.file), one));
     for (const file of copies) {
       this.#verifyCopy(file.name);
       done(file);
@@ -208,10 +208,10 @@ class Verification {
         this.#harmless.push(`${file} is unfinished or unreadable, and nothing in it is needed`);
       else this.#fileDamage(file, detail);
     if (this.#unreadable.size > 0) return;
-    for (const hole of holes) this.#damage.push(sealedDamage("segments", hole));
+    for (const hole of holes) this.#damage.push(sealedDamage(segmentsName, hole));
     for (const { replica, logId, state } of logs.filter((log) => !hasState(log))) {
       const detail = `its saved state at entry ${state!.index} is missing or incomplete`;
-      this.#damage.push({ file: "segments", replica, logId, ...noRecords, detail });
+      this.#damage.push({ file: segmentsName, replica, logId, ...noRecords, detail });
     }
   }
 
@@ -235,7 +235,7 @@ class Verification {
   }
 
   #verifySegment(files: SegmentFiles, name: string): void {
-    const file = `segments/${name}.db`;
+    const file = segmentPath(name);
     try {
       const { spans, states } = files.open(name)!.head();
       for (const span of spans) this.#verifySpan(files, name, span);
@@ -266,7 +266,7 @@ class Verification {
     if (later.lastIndex < lastIndex)
       return [{ ...found, firstIndex: later.lastIndex + 1, firstOffset: later.nextOffset }];
     this.#harmless.push(
-      `segments/${file}.db: entry ${lastIndex} is bad there, and a later segment has it`,
+      `${segmentPath(file)}: entry ${lastIndex} is bad there, and a later segment has it`,
     );
     return [];
   }
@@ -278,7 +278,7 @@ class Verification {
       this.#parts.add(`${log}/${of.index}/${part.part}`);
       if (partSum(seed, part) === part.sum) continue;
       const detail = `part ${part.part} of the state at entry ${of.index} fails its sum`;
-      const place = { file: `segments/${name}.db`, replica: localReplicaId(log) };
+      const place = { file: segmentPath(name), replica: localReplicaId(log) };
       this.#damage.push({ ...place, logId, ...noRecords, detail });
     }
   }
@@ -298,3 +298,6 @@ function sealedDamage(file: string, found: SegmentDamage): Damage {
   const offsetCount = nextOffset - firstOffset;
   return { file, replica: localReplicaId(log), logId, ...place, offsetCount, detail };
 }
+
+/** From the journal's folder. */
+const segmentPath = (name: string): string => `${segmentsName}/${name}.db`;

@@ -27,6 +27,7 @@ import { encodeConfiguration, nobody } from "../consensus/configuration.ts";
 import { partsOf, partsToStore } from "../consensus/state-parts.ts";
 import { Fault, isDamaged } from "../errors.ts";
 import { openCatalogue } from "../journal/catalogue.ts";
+import { segmentsName } from "../journal/disk.ts";
 import { openFlatFile } from "../journal/flat-file.ts";
 import { absentSegments, noteGivenUp, setAsideGivenUp } from "../journal/given-up-segments.ts";
 import type { Journal } from "../journal/journal.ts";
@@ -258,7 +259,7 @@ async function salvageLogs(
   const folder = journalFolder(dir);
   const isKept = (logId: string): boolean => parts.only?.emptied?.has(logId) !== true;
   const partitionOf = (logId: string) => (places.has(logId) ? nameOf(places.get(logId)!) : logId);
-  const [segments, cataloguePath] = [join(folder, "segments"), join(folder, "catalogue.db")];
+  const [segments, cataloguePath] = [join(folder, segmentsName), join(folder, "catalogue.db")];
   mkdirSync(segments, { recursive: true });
   const lastCatalogue = openCatalogue(cataloguePath);
   setAsideGivenUp(segments, lastCatalogue).forEach(tellJournalEvents(log).onSetAside);

@@ -11,7 +11,7 @@ import { openSync, readdirSync, renameSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { Fault } from "../errors.ts";
 import { isThere } from "../file-presence.ts";
-import { ballastName } from "../journal/disk.ts";
+import { ballastName, segmentsName } from "../journal/disk.ts";
 import { syncFile, syncFolder } from "../journal/file-sync.ts";
 import { walNumber } from "../journal/wal.ts";
 import {
@@ -74,12 +74,12 @@ function moveDerived(dir: string, kept: string): void {
  *  segments/, which may be a symbolic link, are somebody else's. */
 function makeTwin(from: string, to: string): void {
   const twin = `${to}.tmp`;
-  mkdirSync(join(twin, "segments"), { recursive: true });
-  for (const folder of ["segments", ""].filter((one) => isThere(join(from, one)))) {
+  mkdirSync(join(twin, segmentsName), { recursive: true });
+  for (const folder of [segmentsName, ""].filter((one) => isThere(join(from, one)))) {
     for (const found of readdirSync(join(from, folder), { withFileTypes: true })) {
       const name = join(folder, found.name);
-      if (found.isDirectory() || name === "segments" || name === ballastName) continue;
-      const isFinal = folder === "segments" || walNumber(name) !== null;
+      if (found.isDirectory() || name === segmentsName || name === ballastName) continue;
+      const isFinal = folder === segmentsName || walNumber(name) !== null;
       if (!isFinal || !link(join(from, name), join(twin, name)))
         copyDurably(join(from, name), join(twin, name));
     }

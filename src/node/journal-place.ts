@@ -8,13 +8,13 @@ import { lstatSync, readdirSync, renameSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { Fault } from "../errors.ts";
 import { isThere } from "../file-presence.ts";
-import { errnoOf } from "../journal/disk.ts";
+import { errnoOf, segmentsName } from "../journal/disk.ts";
 import { identityFile, journalFolder } from "./data-folder.ts";
 import type { Log } from "./logs.ts";
 
 const advice = "Mount or link the data folder as a whole";
 /** All that a new volume has. */
-const emptyNames = new Set(["lost+found", "segments"]);
+const emptyNames = new Set(["lost+found", segmentsName]);
 
 /** Before a start changes anything. Throws Fault invalid_config for a new folder, storage_failed for a link to nothing. */
 export function checkJournalPlace(dir: string, log: Log): void {
@@ -41,7 +41,7 @@ export function checkMovable(dir: string): void {
 }
 
 function foldersOf(dir: string): string[] {
-  return [journalFolder(dir), join(journalFolder(dir), "segments")];
+  return [journalFolder(dir), join(journalFolder(dir), segmentsName)];
 }
 
 function isNew(dir: string): boolean {
