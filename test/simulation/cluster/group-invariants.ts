@@ -78,8 +78,12 @@ export class GroupInvariants {
 
   became(raw: Core, before: Observed | null, now: Observed): void {
     if (now.role === "leader" && before?.role !== "leader") this.#elected(raw, now);
-    const from = before?.committed ?? now.committed;
-    if (now.committed > from) this.#committed(raw, { from, to: now.committed });
+    // One that is alone commits its tail as it starts. From then on the group is held to that too.
+    const startsAlone = before === null && raw.core.tracker.ids.length === 1;
+    const from = startsAlone ? this.log.last : (before?.committed ?? now.committed);
+    if (now.committed <= from) return;
+    this.#committed(raw, { from, to: now.committed });
+    if (startsAlone) this.#checkQuorum(raw, now.committed);
   }
 
   /** `last` and its term, before and after something that this leader did within one term. */
