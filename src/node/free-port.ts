@@ -43,3 +43,12 @@ export function freePort(host: string, port = 0): Promise<number> {
     });
   });
 }
+
+/** Listens there and answers nobody. Resolves to what lets go of the port. */
+export function holdPort(host: string, port: number): Promise<() => Promise<unknown>> {
+  return new Promise((resolve, reject) => {
+    const server = createServer((socket) => socket.destroy());
+    const release = () => new Promise((closed) => server.close(closed));
+    server.once("error", reject).listen(port, host, () => resolve(release));
+  });
+}

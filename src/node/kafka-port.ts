@@ -99,7 +99,7 @@ function pauseWhileHeld(
 const rebindMs = 1_000;
 
 /** `isOvertaken`: the port was free when the cluster was told of it, and a new start may choose another. */
-function unbound(
+export function unbound(
   cause: unknown,
   { listen, isKnown = false }: KafkaOptions,
   { isOvertaken = false } = {},

@@ -4,6 +4,7 @@
 //   cluster   with --join: a member is found before anything is touched, so that a wrong address leaves no trace
 //   store     its Workers come up while the rest of the program loads; they touch nothing yet
 //   lock      one node a folder; the second one is told who the first is
+//   ports     a newcomer tries them all: one that joined and then failed would stay a member that is down
 //   identity  a folder of a newer format is refused before a byte of it is read or changed; a newcomer is let in now,
 //             and remembers it before anybody hears of it
 //   tls       with --secure: its certificate, which a newcomer can ask for only as a member
@@ -70,6 +71,7 @@ import type { KafkaPort } from "./kafka-port.ts";
 import { withKnownPort } from "./known-kafka-port.ts";
 import { followFolder, writeLevel } from "./known-level.ts";
 import { silentLog, type Log } from "./logs.ts";
+import { checkPorts, withPort } from "./member-ports.ts";
 import { isRenewable, placesToJoin, settleMembership, type Membership } from "./membership.ts";
 import type { MonitoringOptions } from "./monitoring.ts";
 import { ownerOf } from "./peer-owner.ts";
@@ -207,8 +209,7 @@ async function startOnce(
   const { world = systemWorld, log = silentLog, storage, peer = null, version } = options;
   const began = world.monotonic();
   const network = options.network ?? (peer && (await processNetwork(peer, { world, log })));
-  const levels = new Levels(options.program);
-  if ("dir" in storage) followFolder(storage.dir, levels);
+  const levels = levelsOf(options);
   const needs = { world, log, version, levels: levels.range, network, ...placeIn(options), lost };
   const places = await placesToJoin(storage, needs);
   const slabs = createSlabPool({ freeBytesMax: cacheLimit(world, usualFreeBytesMax) });
@@ -217,6 +218,7 @@ async function startOnce(
   const begun: Begun = { peers: null, open: [] };
   let membership: Membership | null = null;
   try {
+    if (places !== null) await checkPorts(options);
     if (options.acceptLoss === true)
       await (await loadLoss()).acceptLoss(opened, { ...options, world, log, levels, notGiven });
     if (opened.dir !== null && readOrder(opened.dir)?.salvaged === true)
@@ -272,6 +274,12 @@ async function startOnce(
   }
 }
 
+function levelsOf({ program, storage }: NodeOptions): Levels {
+  const levels = new Levels(program);
+  if ("dir" in storage) followFolder(storage.dir, levels);
+  return levels;
+}
+
 async function keyOf(options: NodeOptions, { dir }: Opened): Promise<NodeKey | null> {
   const hasPeerPort = (options.peer ?? null) !== null && options.network === undefined;
   if (!hasPeerPort && (options.auth?.mode ?? "off") === "off") return null;
@@ -311,26 +319,6 @@ function placeIn(options: NodeOptions) {
   const { peer = null, durability = "full", acceptLoss, tier } = options;
   const http = peer === null ? null : httpOf(peer, options);
   return { peer, http, durability, acceptLoss, tier };
-}
-
-/** A member tells the others its URL before its door is open. */
-async function withPort(options: NodeOptions, missed: readonly number[]): Promise<NodeOptions> {
-  const { peer = null, http } = options;
-  if (peer === null) return options;
-  const kafka = options.kafka ?? null;
-  if (http.port !== 0 && kafka === null) return options;
-  const { freePort, nextFreePort } = await import("./free-port.ts");
-  const port = http.port === 0 ? await freePort(http.host) : http.port;
-  if (kafka === null) return { ...options, http: { ...http, port } };
-  const listen = {
-    ...kafka.listen,
-    port: await nextFreePort(kafka, [...missed, port, peer.listen.port]),
-  };
-  if (kafka.isMovable && listen.port !== kafka.listen.port) {
-    const { tellTaken } = await import("./kafka-port.ts");
-    await tellTaken(kafka.listen, options.log ?? silentLog);
-  }
-  return { ...options, http: { ...http, port }, kafka: { ...kafka, listen, isTold: true } };
 }
 
 function httpOf(peer: PeerOptions, { http, tls }: NodeOptions): string | null {
