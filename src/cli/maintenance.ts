@@ -20,10 +20,13 @@ export async function clusterDrain(call: Invocation): Promise<number> {
   const [name] = positionals;
   const nodeIds = await nodesNamed(new Client(options), name);
   let nodes = await askNodes(call, nodeIds, options.forRestart ? "restart" : "drain");
-  for (let told = 0; pendingOf(nodes) > 0; nodes = await askNodes(call, nodeIds)) {
-    if (pendingOf(nodes) !== told)
-      terminal.say(`Leaderships and replicas to move: ${pendingOf(nodes)} ...`);
-    told = pendingOf(nodes);
+  for (let before = -1; ; nodes = await askNodes(call, nodeIds)) {
+    const pending = pendingOf(nodes);
+    // It gives up only at a second look: a node that has just started counts as silent for a moment.
+    if (pending === 0 && (before === 0 || nodes.flatMap(faultsOf).length === 0)) break;
+    if (pending > 0 && pending !== before)
+      terminal.say(`Leaderships and replicas to move: ${pending} ...`);
+    before = pending;
     await terminal.pause(lookMs);
   }
   const faults = nodes.flatMap(faultsOf);
