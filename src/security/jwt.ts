@@ -76,14 +76,10 @@ export async function verifyJwt(
   text: string,
   { key, issuer, audience, ttlMsMax, world }: Wanted,
 ): Promise<Verified | Refusal> {
-  const { compactVerify, UnsecuredJWT, errors } = await loadJose(world);
+  const { UnsecuredJWT, errors } = await loadJose(world);
   const now = world.now();
   try {
-    const { payload, protectedHeader } = await compactVerify(
-      text,
-      typeof key === "string" ? () => jwkOf(key) : key,
-      { algorithms: typeof key === "string" ? edwards : asymmetric },
-    );
+    const { payload, protectedHeader } = await verifySignature(text, key, world);
     const json = decodeUtf8(payload);
     if (json === null || protectedHeader.b64 === false) return wrongToken;
     UnsecuredJWT.decode(withoutNumericNames(json), {
@@ -105,6 +101,22 @@ export async function verifyJwt(
     if (!(thrown instanceof errors.JWTClaimValidationFailed)) return wrongToken;
     return badToken(thrown.claim === "aud" ? `its aud must be ${audience}` : thrown.message);
   }
+}
+
+/** `kid` is optional (RFC 7515, 4.1.4): each of the provider's keys that fits the header is tried. Rejects if none has signed. */
+async function verifySignature(text: string, key: Wanted["key"], world: World) {
+  const { compactVerify, errors } = await loadJose(world);
+  if (typeof key === "string")
+    return await compactVerify(text, jwkOf(key), { algorithms: edwards });
+  const options = { algorithms: asymmetric };
+  return await compactVerify(text, key, options).catch(async (thrown: unknown) => {
+    if (thrown instanceof errors.JWKSMultipleMatchingKeys)
+      for await (const one of thrown) {
+        const verified = await compactVerify(text, one, options).catch(() => null);
+        if (verified !== null) return verified;
+      }
+    throw thrown;
+  });
 }
 
 /** Claims whose signature is verified, as an unsigned token for jose to check. jwtVerify() would give them to JSON.parse() as

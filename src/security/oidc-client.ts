@@ -91,6 +91,9 @@ export class OidcClient {
     if (about["issuer"] !== this.#issuer)
       throw new Error("its configuration names another issuer (a slash at the end counts)");
     const set = (await this.#json(safeUrl(about["jwks_uri"]))) as unknown as JSONWebKeySet;
+    // RFC 7517, 4.3 allows "sign" beside it, which WebCrypto refuses for a public key.
+    for (const key of [set.keys].flat())
+      if (key?.key_ops?.includes?.("verify")) key.key_ops = ["verify"];
     this.#known = {
       ok: true,
       authorizationUrl: safeUrl(about["authorization_endpoint"]),

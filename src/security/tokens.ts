@@ -86,7 +86,9 @@ export class Tokens {
     const limited = failures.refusal(host);
     const spare = limited && this.#spareNow();
     if (limited !== null && spare!.left <= 0) return limited;
-    if (text.length > tokenCharsMax || !compactForm.test(text)) return limited ?? wrongToken;
+    if (text.length > tokenCharsMax)
+      return limited ?? badToken(`it may have ${tokenCharsMax} characters`);
+    if (!compactForm.test(text)) return limited ?? wrongToken;
     const checks = Math.ceil(text.length / charsPerCheck);
     if (spare !== null) spare.left -= checks;
     const pending = this.#pending.get(text) ?? this.#learn(text);

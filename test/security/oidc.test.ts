@@ -1,6 +1,7 @@
 // Bearer tokens and logins against a real OpenID provider.
 
 import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
+import { exportJWK, generateKeyPair, SignJWT } from "jose";
 import { OidcClient } from "../../src/security/oidc-client.ts";
 import { systemWorld } from "../../src/world.ts";
 import { clientSecret, startProvider } from "./provider.ts";
@@ -69,6 +70,38 @@ test.each([
 ])("a provider's token that is not for whoever bears it is refused: %j", async (claims) => {
   await trust({ audience: "rivulet" });
   expect(await whoIs(await provider.sign(claims))).toBe(401);
+});
+
+test.each([
+  ["no kid", undefined, [{ kid: "a" }, { kid: "b" }], 200],
+  ["a kid that two keys have", "a", [{ kid: "a" }, { kid: "a" }], 200],
+  ["the kid of another key", "a", [{ kid: "a" }, { kid: "b" }], 401],
+  ["no kid, of a key that is not listed", undefined, [{ kid: "a" }, null, { kid: "c" }], 401],
+  ["a key that also signs", "b", [null, { kid: "b", key_ops: ["sign", "verify"] }], 200],
+  ["a key that only encrypts", "b", [null, { kid: "b", key_ops: ["encrypt"] }], 401],
+])("a token with %s", async (_, kid, listed, status) => {
+  const pairs = await Promise.all(listed.map(() => generateKeyPair("ES256")));
+  const jwks = await Promise.all(pairs.map(({ publicKey }) => exportJWK(publicKey)));
+  const keys = listed.flatMap((more, at) => (more === null ? [] : { ...jwks[at], ...more }));
+  using other = Bun.serve({
+    port: 0,
+    hostname: "127.0.0.1",
+    fetch: ({ url }) => Response.json({ issuer: new URL(url).origin, jwks_uri: url, keys }),
+  });
+  await trust({ audience: "rivulet", issuer: other.url.origin });
+  const token = await new SignJWT({ iss: other.url.origin, aud: "rivulet", sub: "ann" })
+    .setIssuedAt()
+    .setExpirationTime("1h")
+    .setProtectedHeader({ alg: "ES256", kid })
+    .sign(pairs[1].privateKey);
+  expect(await shop.status(token, "GET /v1/session")).toBe(status);
+});
+
+test("a token that is too long is told so", async () => {
+  await trust({ audience: "rivulet" });
+  const token = await provider.sign({ groups: "g".repeat(13_000) });
+  const answer = await shop.send(token, "GET /v1/session");
+  expect(await answer.text()).toContain("it may have 16384 characters");
 });
 
 test("a token that was seen before ends when the provider withdraws its key", async () => {
