@@ -359,12 +359,10 @@ export class Connection implements Member {
 
   /** null: it is not whole yet. */
   #takeHead(): RequestHead | HeadFault | null {
-    const input = this.#input === null ? null : withoutEmptyLines(this.#input);
-    this.#input = input;
-    if (input === null) {
-      this.dueAt = this.#parts.now() + waits.idleMs;
-      return null;
-    }
+    if (this.#input === null) this.dueAt = this.#parts.now() + waits.idleMs;
+    else this.#input = withoutEmptyLines(this.#input);
+    const input = this.#input;
+    if (input === null) return null;
     if (isHttp2(input)) return this.#meetHttp2(input);
     if (isKafka(input)) return this.#refuseKafka();
     const headEnd = headEndOf(input);

@@ -194,7 +194,7 @@ test("who has logged in does not wait behind strangers, nor does the next connec
 });
 
 /** A connection whose budget for uploads is renewed by hand. */
-function flooded() {
+function flooded(own: object = {}) {
   const renewals: (() => void)[] = [];
   const seen = { written: "", isPaused: false };
   const parts = partsWith({
@@ -204,6 +204,7 @@ function flooded() {
     isStopping: () => false,
     ...budgets(Infinity),
     uploadBudget: new TurnBudget((renew) => renewals.push(renew), 48),
+    ...own,
   });
   const wire = {
     remoteAddress: "a",
@@ -243,6 +244,17 @@ test.each([
   const { connection } = flooded();
   connection.data(Buffer.from(`POST / HTTP/1.1\r\nHost: h\r\n${header}\r\n\r\n`));
   expect(connection.dueAt).toBe(dueAt);
+});
+
+test("empty lines put off no connection's end, before a request or behind one", () => {
+  let now = 0;
+  const { connection } = flooded({ now: () => now });
+  const dueAts = ["\r\n", "GET / HTTP/1.1\r\nHost: h\r\n\r\n", "\r\n", "\n"].map((text) => {
+    now += 1_000;
+    connection.data(Buffer.from(text));
+    return connection.dueAt - waits.idleMs;
+  });
+  expect(dueAts).toEqual([0, 2_000, 2_000, 2_000]);
 });
 
 test.each(["offender", "crowding"])("a new connection waits behind no upload: %s", (address) => {
