@@ -26,6 +26,8 @@ export interface Schema {
   /** "#/components/schemas/Name", a row of schemas.ts. Documents only: what the door itself validates is spelled out.
    *  */
   readonly $ref?: string;
+  /** Of the JSON in a string. Documents only. */
+  readonly contentSchema?: Schema;
 }
 
 export const ref = (name: string): Schema => ({ $ref: `#/components/schemas/${name}` });

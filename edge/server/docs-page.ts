@@ -164,7 +164,10 @@ function bodyText({ description, content }: NonNullable<Operation["requestBody"]
 function contentText(content: Content): string {
   return Object.entries(content)
     .map(([type, { schema }]) => {
-      const shape = schema === undefined ? "" : `: ${typeText(schema)}`;
+      const shape =
+        schema === undefined
+          ? ""
+          : `: ${typeText(schema.properties?.["data"]?.contentSchema ?? schema)}`;
       return `<div><code>${escape(type)}</code>${shape}</div>`;
     })
     .join("");

@@ -114,7 +114,8 @@ const refusalText = `A problem; code is one of ${Object.keys(codes).join(", ")}`
 function response(answer: Answer): Json {
   const { description, shape, mediaType = mediaTypes.json, also = {}, headers = [] } = answer;
   const hasBody = shape !== null || answer.mediaType !== undefined;
-  const schema = shape === null ? {} : { schema: ref(shape) };
+  const schemaOf = mediaType === mediaTypes.events ? eventOf : ref;
+  const schema = shape === null ? {} : { schema: schemaOf(shape) };
   const others = Object.fromEntries(
     Object.entries(also).map(([type, name]) => [type, name === null ? {} : { schema: ref(name) }]),
   );
@@ -124,6 +125,13 @@ function response(answer: Answer): Json {
     headers: { ...headerRefs(), ...Object.fromEntries(own) },
     ...(hasBody ? { content: { [mediaType]: schema, ...others } } : {}),
   };
+}
+
+/** Tools hold each event, with its fields, against the schema of a stream. The event `problem` ends one. */
+function eventOf(shape: string): Schema {
+  const contentSchema = { anyOf: [ref(shape), ref("Problem")] };
+  const data = { type: "string", contentMediaType: mediaTypes.json, contentSchema } as const;
+  return { type: "object", properties: { data } };
 }
 
 const everyAnswer = {

@@ -12,6 +12,17 @@ test("the document is valid OpenAPI 3.1", async () => {
   expect(result).toMatchObject({ valid: true });
 });
 
+test.each([
+  ["/v1/stats/live", "LiveStats"],
+  ["/v1/views/{name}/tail", "ViewEvent"],
+])("the schema of %s is that of an event, whose data is a %s", (path, shape) => {
+  const anyOf = [shape, "Problem"].map((name) => ({ $ref: `#/components/schemas/${name}` }));
+  const schema = { properties: { data: { type: "string", contentSchema: { anyOf } } } };
+  expect(document.paths[path]["get"].responses).toMatchObject({
+    200: { content: { "text/event-stream": { schema } } },
+  });
+});
+
 test("GET /v1/openapi.json is the document that the answers are held against", async () => {
   const node = await openDoor();
   const { json } = await node.ask("GET /v1/openapi.json");
