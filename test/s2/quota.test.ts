@@ -30,3 +30,16 @@ test("a session that waits for its quota gives signs of life, which name no tail
   expect(text.match(/(?<=^event: ).*/gm)?.join()).toBe("batch,ping,ping,batch");
   expect(text.match(/"tail"/g)).toHaveLength(1);
 });
+
+test("PUT pays for a stream that it makes, not for one that is there", async () => {
+  const node = await openDoor({ s2: () => Promise.resolve(s2) });
+  const s2: S2 = new S2(node.world, node.broker as LocalBroker);
+  await using _ = { [Symbol.asyncDispose]: () => node.close() };
+  const put = (path: string) =>
+    node.send(`PUT /compat/s2/v1/${path}`, { headers: { "s2-basin": "my-basin" }, body: "{}" });
+  await put("basins/my-basin");
+  using charge = spyOn(Quotas.prototype, "charge");
+  for (const status of [201, 200]) expect((await put("streams/s")).status).toBe(status);
+  const paid = charge.mock.calls.filter(([, rate, n]) => rate === "controller_mutation_rate" && n);
+  expect(paid).toHaveLength(1);
+});

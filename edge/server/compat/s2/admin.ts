@@ -86,7 +86,7 @@ export async function ensureStream(call: Call): Promise<HttpAnswer> {
   const config = await jsonOf(call, streamConfigShape);
   const name = streamFor(call, "create");
   streamFor(call, "alter_configs");
-  await payForMutation(call);
+  if ((await call.s2.streams.recent(name)) === null) await payForMutation(call);
   const done = await call.s2.streams.provision(name, ensuring(config));
   return ensured(call, done, streamInfo(done.row));
 }
