@@ -5,7 +5,7 @@ import { noRoomFor } from "./bounds.ts";
 import { configsState } from "./group-state.ts";
 import type { AnswerOf, RequestOf } from "./requests.ts";
 import type { GroupSettings } from "./settings.ts";
-import { refuseShareConfig, shareConfigRows } from "./share/share-configs.ts";
+import { refuseShareConfig, shareConfigRows, spelled } from "./share/share-configs.ts";
 import { configsBytes } from "./sizes.ts";
 import type { Turn } from "./turn.ts";
 
@@ -78,7 +78,7 @@ export function alterConfigs(
   const configs = [
     ...kept.filter(({ name }) => !changed.has(name)),
     ...Array.from(changed).flatMap(([name, value]) =>
-      value === null ? [] : [{ name, value: shareRow(name) ? value : String(Number(value)) }],
+      value === null ? [] : [{ name, value: storedAs(name, value) }],
     ),
   ];
   const refusal = noRoomFor(turn, configsBytes(configs) - configsBytes(kept), "offsets");
@@ -89,6 +89,11 @@ export function alterConfigs(
 }
 
 const shareRow = (name: string) => shareConfigRows.find((one) => one.name === name);
+
+function storedAs(name: string, value: string): string {
+  const row = shareRow(name);
+  return row === undefined ? String(Number(value)) : spelled(row, value);
+}
 
 function refusalOf(name: string, value: string | null): Refusal | null {
   const ofShares = shareRow(name);

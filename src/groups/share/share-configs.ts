@@ -104,11 +104,19 @@ export function makesCopies({
   readonly value: string | null;
 }): boolean {
   if (name === deadLetterConfig) return Boolean(value);
-  return name === rows.copiesRecord.name && value !== "false";
+  return name === rows.copiesRecord.name && value?.toLowerCase() !== "false";
+}
+
+/** As it is stored, which older nodes read too. Kafka takes booleans and durations in any case, but no other words. */
+export function spelled({ name, type }: Row<unknown>, value: string): string {
+  if (type === "boolean") return value.toLowerCase();
+  return name === startConfig
+    ? value.replace(/(?<=^by_duration:).*/, (text) => text.toUpperCase())
+    : value;
 }
 
 export function refuseShareConfig(row: Row<unknown>, value: string | null): Refusal | null {
-  if (value === null || row.read(value) !== null) return null;
+  if (value === null || row.read(spelled(row, value)) !== null) return null;
   return refuse("invalid_config", `${row.name} must be ${row.wanted}, got ${value}`);
 }
 
