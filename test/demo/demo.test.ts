@@ -47,6 +47,16 @@ test("rivulet demo runs a shop whose groups are behind, until it is interrupted"
   );
   expect(await new Response(search.stdout).text()).toBe(`${poisonPill.record.value}\n`);
 
+  const page = await Bun.file(join(import.meta.dirname, "../../edge/console/pages/sql.tsx")).text();
+  const sql = /const example = `([^`]*);`/.exec(page)![1] + " LIMIT 1;";
+  const headers = { "content-type": "application/json" };
+  const ran = await fetch(`${urls[0]}/v1/sql`, {
+    method: "POST",
+    headers,
+    body: JSON.stringify({ sql }),
+  });
+  expect(await ran.text()).toContain('{"row":["c-');
+
   demo.kill("SIGINT");
   expect(await demo.exited).toBe(0);
 }, 240_000);

@@ -26,6 +26,10 @@ interface Result {
   warning?: string;
 }
 
+/** It runs in the demo, which has the topic but no stream. */
+const example = `CREATE STREAM IF NOT EXISTS orders (customer STRING KEY, total DOUBLE) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON');
+SELECT customer, SUM(total) AS total FROM orders GROUP BY customer EMIT CHANGES;`;
+
 export function SqlPage() {
   const [text, setText] = useState(param("sql"));
   const { results, problem, isRunning, run, stop } = useStatements();
@@ -37,7 +41,7 @@ export function SqlPage() {
       </header>
       <textarea
         aria-label="Statements"
-        placeholder="SELECT customer, SUM(total) FROM orders GROUP BY customer EMIT CHANGES;"
+        placeholder={example}
         rows={6}
         spellcheck={false}
         autocapitalize="off"
