@@ -32,6 +32,7 @@ const gib = 2 ** 30;
 const day = 86_400;
 const told = (value: number, text: string): string | null => (Number.isNaN(value) ? null : text);
 const ms = (seconds: number): string => `${(seconds * 1_000).toFixed(1)} ms`;
+const gb = (bytes: number): string => `${(bytes / 1e9).toFixed(1)} GB`;
 
 const free = ({ of }: Metrics) => of("rivulet_disk_free_bytes");
 const used = ({ of }: Metrics) => of("rivulet_journal_used_bytes");
@@ -47,12 +48,7 @@ const checks: readonly Check[] = [
   {
     check: "disk room",
     found: (m) =>
-      m.fileSystem === "memory"
-        ? null
-        : told(
-            free(m),
-            `${(free(m) / gib).toFixed(1)} GiB free, ${(used(m) / gib).toFixed(1)} GiB used`,
-          ),
+      m.fileSystem === "memory" ? null : told(free(m), `${gb(free(m))} free, ${gb(used(m))} used`),
     fails: ({ of }) => of("rivulet_disk_full") > 0,
     warns: (m) => free(m) < Math.max(gib, 0.15 * used(m)),
     advice: "Grow the volume, or see DiskFullSoon at /docs/alerts",

@@ -297,7 +297,7 @@ export class ShareService implements ShareVerbs {
 
 const leaseIsOver = refuse(
   "invalid_record_state",
-  "The lease is over: its time was up, it was settled before, or another node leads",
+  "This group has no such lease: its time was up, it was settled before, another node leads, or it is another group's",
 );
 
 const partitionsOf = (topics: readonly Topic[]): number =>
