@@ -1,8 +1,8 @@
 // Where tasks should be, as a pure function of the jobs and the nodes.
 //
 // Promise: a task moves only when its node is lost or leaving, when a node of its region is there again, or to even out
-// a difference of two; and for the last two only one at a time, to a node that has been up for a while. While a node
-// within the placement.only of its state is up, it is on no other.
+// a difference of two; and for the last two only one at a time, to a node that has been up for a while. While the
+// cluster has a node within the placement.only of its state, it is on no other.
 
 import { allows, type PlacementRules } from "../cluster/placement-rules.ts";
 import type { JobSpec } from "./job.ts";
@@ -29,27 +29,28 @@ export function plan(
   nodes: readonly PlannedNode[],
   rulesOf: (spec: JobSpec) => readonly PlacementRules[] = () => [],
 ): Map<JobSpec, Place[]> {
-  const up = nodes.filter(({ isUp }) => isUp);
   const changes = new Map<JobSpec, Place[]>();
-  if (up.length === 0) return changes;
+  if (!nodes.some(({ isUp }) => isUp)) return changes;
   const loads = loadsOf(table);
   const loadOf = (nodeId: number): number => loads.get(nodeId) ?? 0;
   let mayImprove = true;
   for (const spec of table.specs.values()) {
     const before = table.placesOf(spec);
     const rules = rulesOf(spec);
-    const allowed = preferring(up, ({ region }) => rules.every((one) => allows(one, region)));
-    const takers = preferring(allowed, ({ isLeaving }) => !isLeaving);
+    // Also one that seems down: a node elsewhere may reach it, and would restore the state from there.
+    const allowed = preferring(nodes, ({ region }) => rules.every((one) => allows(one, region)));
+    const up = preferring(allowed, ({ isUp }) => isUp);
+    const takers = preferring(up, ({ isLeaving }) => !isLeaving);
     const near = takers.filter((node) => isIn(node, spec.region));
     const choices = near.length > 0 ? near : takers;
     const places = Array.from({ length: spec.tasks }, (_, task): Place => {
       const from = before.at(task)?.nodeId ?? null;
       const now = nodes.find(({ nodeId }) => nodeId === from);
       const best = choices.reduce((a, b) => (loadOf(b.nodeId) < loadOf(a.nodeId) ? b : a));
-      if (now !== undefined && (now.isUp ? takers.includes(now) : now.sinceMs < lostMs)) {
+      if (now !== undefined && (takers.includes(now) || (!now.isUp && now.sinceMs < lostMs))) {
         const isAway = near.length > 0 && !isIn(now, spec.region);
         const isBetter = isAway || loadOf(now.nodeId) - loadOf(best.nodeId) >= 2;
-        const moves = mayImprove && isBetter && best.sinceMs >= steadyMs;
+        const moves = mayImprove && isBetter && best.isUp && best.sinceMs >= steadyMs;
         if (!moves || spec.target !== "running") return before[task];
         mayImprove = false;
       }
@@ -64,7 +65,7 @@ export function plan(
 }
 
 /** All, where none is as wanted. */
-function preferring(nodes: PlannedNode[], isWanted: (node: PlannedNode) => boolean): PlannedNode[] {
+function preferring(nodes: readonly PlannedNode[], isWanted: (node: PlannedNode) => boolean) {
   const wanted = nodes.filter(isWanted);
   return wanted.length > 0 ? wanted : nodes;
 }

@@ -188,7 +188,8 @@ test.each<Case>([
 test.each<[string, number, Partial<PlannedNode>, number]>([
   ["one outside placement.only moves at once", 1, { sinceMs: 0 }, 2],
   ["the last node within it keeps it though it is drained", 2, { isLeaving: true }, 2],
-  ["with none up there, it goes anywhere", 2, { isUp: false }, 1],
+  ["so does one that the planner does not hear, for others may", 2, { isUp: false }, 2],
+  ["with no node there at all, it goes anywhere", 2, { region: null, isUp: false }, 1],
 ])("plan() of a task whose state is restricted: %s", (...[, before, inEu, after]) => {
   const [table, spec] = [new JobTable(), specOf("a", 1)];
   table.apply(specRecord(spec, spec));
@@ -199,9 +200,6 @@ test.each<[string, number, Partial<PlannedNode>, number]>([
     { ...usual, nodeId: 2, region: "eu/a", ...inEu },
   ];
   const rules = rulesOf({ placementDefaults: {} }, { "placement.only": "eu" });
-  const places =
-    plan(table, nodes, () => [rules])
-      .values()
-      .next().value ?? table.placesOf(spec);
-  expect(places[0].nodeId).toBe(after);
+  const moves = [...plan(table, nodes, () => [rules]).values()].flat();
+  expect(moves).toEqual(after === before ? [] : [{ nodeId: after, from: before }]);
 });
