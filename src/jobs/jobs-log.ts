@@ -24,7 +24,7 @@ export const jobLimits = {
 } as const;
 
 const planMs = 1_000;
-/** A node that says for so long that it is unfit (node-health.ts) or full gives up its tasks. */
+/** A node that says for so long that it is unfit (node-health.ts), full or cut off from most nodes gives up its tasks. */
 const unfitMsMax = 15_000;
 /** So that one batch holds them. */
 const plannedJobsMax = 100;
@@ -142,12 +142,13 @@ export class JobsLog {
 
   #nodes(): PlannedNode[] {
     const { controller, cluster, internals } = this.#broker;
-    const unfit = internals.host.peers().filter((one) => one.live && (!one.healthy || one.isFull));
+    const ill = internals.host.peers().filter((one) => one.live && (!one.healthy || one.isFull));
+    const unfit = [...ill.map(({ nodeId }) => nodeId), ...cluster.strandedPeers()];
     const now = this.#world.monotonic();
     return Array.from(controller.state.nodes.values(), (node) => {
       const { nodeId, region, draining, maintenance } = node;
       const isUp = cluster.reaches(nodeId);
-      const state = !isUp ? "down" : unfit.some((one) => one.nodeId === nodeId) ? "unfit" : "up";
+      const state = !isUp ? "down" : unfit.includes(nodeId) ? "unfit" : "up";
       const known = this.#seen.get(nodeId);
       const seen = known?.state === state ? known : { state, at: now };
       this.#seen.set(nodeId, seen);

@@ -1,6 +1,7 @@
-// Where tasks go when a node lives but its disk does not, in virtual time.
+// Where tasks go when a node lives but its disk or its links do not, in virtual time.
 
 import { expect, test } from "bun:test";
+import { jobsTopic } from "../../src/cluster/topic-names.ts";
 import { JobsLog } from "../../src/jobs/jobs-log.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 
@@ -29,3 +30,22 @@ test.each([
   expect(await hasTask()).toBe(keeps);
   over.abort();
 });
+
+test("a node that is cut off from all but the planner gives up its task", async () => {
+  const cluster = await BrokerCluster.of(4);
+  const [{ world }, over] = [cluster, new AbortController()];
+  const logs = cluster.nodes.map(({ broker }) => new JobsLog(world, broker, () => {}));
+  for (const log of logs) void log.follow(over.signal);
+  const job = { kind: "connector", name: "a", config: {}, principal: "User:a" } as const;
+  const spec = await cluster.until(logs[0].put({ ...job, tasks: 4, target: "running" }, null));
+  const nodeIds = async () =>
+    (await cluster.until(logs[0].current())).placesOf(spec).map(({ nodeId }) => nodeId);
+  await world.run(2_000);
+  expect(await nodeIds()).toContain(4);
+
+  const planner = cluster.broker(1).cluster.leaderIdOf(jobsTopic, 0);
+  for (const nodeId of [1, 2, 3]) if (nodeId !== planner) cluster.network.cut(4, nodeId);
+  await world.run(20_000);
+  expect(await nodeIds()).not.toContain(4);
+  over.abort();
+}, 30_000);
