@@ -342,18 +342,19 @@ export class TopicAdmin {
     const { name, replicas } = wish;
     const refusal = (copy?.replaces ? null : this.#checkName(name)) ?? this.#checkRoom();
     if (refusal !== null) return refusal;
-    const { settings } = this.#parts;
-    const partitions = replicas?.length ?? asked(wish.partitions) ?? settings.numPartitions;
+    const { numPartitions, replicationFactor: usual } = this.#parts.settings;
+    const partitions = replicas?.length ?? asked(wish.partitions) ?? numPartitions;
     const tooMany =
       partitionsFault(name, partitions) ??
       this.#parts.controller.state.tooManyPartitions(name, partitions);
     if (tooMany !== null) return tooMany;
     const checked = checkTopicConfigs(name, wish.configs ?? {});
     if (!checked.ok) return checked;
-    const factor =
-      replicas?.[0]?.length ?? asked(wish.replicationFactor) ?? settings.replicationFactor;
+    const layout = this.#layout(checked.values);
+    // The default gives way to the regions: nobody can name a factor for a query's changelog.
+    const holds = !("placement.only" in checked.values) || (usual ?? 0) <= layout.machines;
+    const factor = replicas?.[0]?.length ?? asked(wish.replicationFactor) ?? (holds ? usual : null);
     const topic = { name, partitions, factor, configs: checked.values, replicas };
-    const layout = this.#layout(topic.configs);
     return (
       this.#checkPlaces(topic, partitions, replicas) ??
       (copy === undefined ? this.#checkLags(name, topic.configs) : null) ??

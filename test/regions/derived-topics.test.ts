@@ -136,6 +136,16 @@ test("who may only read a topic is told its restriction, and no config", async (
   expect([told.restriction, told.configs]).toEqual([{ regions: ["eu"], isOwn: true }, {}]);
 });
 
+test("a default replication factor gives way to the regions, and one that is asked for does not", async () => {
+  const settings = { "default.replication.factor": "3" };
+  await using other = await startCluster({ regions: ["us", "eu", "eu"], settings });
+  const own = connect(other.url);
+  await own.admin.createTopic("in", { replicationFactor: 2, configs: { "placement.only": "eu" } });
+  expect((await topicOrNew(own, "a", { inputs: ["in"] })).replicationFactor).toBe(2);
+  const asking = topicOrNew(own, "b", { inputs: ["in"], replicationFactor: 3 });
+  expect(await asking.catch(String)).toContain("invalid_replication_factor");
+});
+
 test("the cluster's default is not copied but counts, and does not have a topic refused", async () => {
   await using other = await startCluster({ regions: ["us", "ap", "eu"] });
   const own = connect(other.url);
