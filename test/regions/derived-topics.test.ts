@@ -86,6 +86,16 @@ test("a query whose inputs have no region in common is refused, and leaves nothi
   await sql.rows(`CREATE STREAM never AS ${joined("here", "moved")};`);
 });
 
+test("one that runs can be replaced though its inputs have parted since", async () => {
+  await declare("stayed", "eu");
+  await declare("gone", "eu");
+  await sql.rows(`CREATE STREAM parted AS ${joined("stayed", "gone")};`);
+  await onlyOf("sql.parted.", 1);
+  const body = { "placement.only": "us" };
+  await client.ask({ method: "PATCH", path: "/v1/topics/gone/configs", body, repeatable: false });
+  await sql.rows(`CREATE OR REPLACE STREAM parted AS ${joined("stayed", "gone")} WHERE a.n > 0;`);
+});
+
 test("all that an app makes is restricted, and what is there stays as it is", async () => {
   await make("visits", "eu");
   await make("clinic-named", "us");

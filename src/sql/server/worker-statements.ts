@@ -172,11 +172,12 @@ class Runner {
     yield { ...done, message: sentences.join(". ") };
   }
 
-  /** Of its query's results. Throws also where no topic is to be made: the query could not make its changelog. */
-  async #placementOf({ changes }: ChangePlan) {
+  /** Of its query's results. Throws also where no topic is to be made: a new query could not make its changelog. */
+  async #placementOf({ changes, createTopics }: ChangePlan) {
     const { client, signal } = this.#context;
     const query = changes.flatMap((one) => (one.of === "queries" ? (one.value ?? []) : [])).at(0);
     if (query === undefined) return {};
+    if (createTopics.length === 0 && this.#catalogue.queries.has(query.id)) return {};
     const inputs = query.reads.flatMap(({ topic }) => topic?.name ?? []);
     return derivedConfigs(query.sink.name, await findTopics(client, inputs, { signal }));
   }
