@@ -105,6 +105,7 @@ export class Host implements ReplicaHost {
   readonly levels: Levels;
   readonly #context: ReplicaContext;
   readonly #journal: Journal;
+  readonly #links: PacketWay["links"];
   readonly #numbers = new Map<string, LocalReplicaId>();
   readonly #replicas = new Map<LocalReplicaId, HostedReplica>();
   readonly #changed = new Set<Scheduled>();
@@ -139,7 +140,8 @@ export class Host implements ReplicaHost {
     this.#journal = journal;
     const catchUp = new CatchUp(new CopyThrottle(options));
     const times = entryTimesOf(journal.replicas());
-    const peerIds = transport && (() => transport.links().map((link) => link.nodeId));
+    this.#links = transport?.links ?? (() => []);
+    const peerIds = transport && (() => this.#links().map((link) => link.nodeId));
     const clock = new AgreedClock({ world, ...times, peerIds, ...options.clock });
     this.#damage = new DamageReports(options);
     const sender = new MessageSender(transport ?? null, catchUp);
@@ -226,6 +228,9 @@ export class Host implements ReplicaHost {
 
   /** The node's heartbeats were heard lately: it runs, and the path from it is open. Of this node itself: false. */
   readonly lives = (nodeId: number) => this.#context.liveness?.live(nodeId) ?? false;
+  /** It lives and is connected. A connection alone says little: that of a process that stands still stays open for seconds. */
+  readonly reaches = (nodeId: number) =>
+    this.lives(nodeId) && this.#links().some((link) => link.nodeId === nodeId && link.connected);
   readonly peers = () => this.#context.liveness?.peers() ?? [];
   readonly bootIdOf = (nodeId: number) => this.#context.liveness?.bootIdOf(nodeId) ?? null;
   readonly isUnfit = (nodeId: number) => this.#context.liveness?.isUnfit(nodeId) === true;

@@ -494,14 +494,10 @@ function seatOf(
   { membership: { identity }, order, opened, log }: Parts,
 ): PeerAccess {
   const { calls, transport } = peers;
-  // A connection alone says little: that of a process that stands still stays open for seconds.
-  const reachable: PeerAccess["reachable"] = (other) =>
-    host.lives(other) &&
-    transport.links().some(({ nodeId, connected }) => nodeId === other && connected);
   const isFirst = identity.nodeId === 1 && identity.controllerIncarnation === 1;
   const access: PeerAccess = {
     calls,
-    reachable,
+    reachable: host.reaches,
     learnPeers: () => peers.list.ask(),
     peerIds: () => transport.links().map(({ nodeId }) => nodeId),
     wantedIncarnation: peers.wantedIncarnation,

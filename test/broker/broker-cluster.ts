@@ -122,7 +122,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
   }
 
   protected async boot(process: Process): Promise<LocalBroker> {
-    const { world, journal, host, slabs, calls, reachable } = process;
+    const { world, journal, host, slabs, calls } = process;
     const { nodeId, order, region, machine } = this;
     const isBorn = host.logIds().includes("controller");
     const initialMembers = isBorn ? null : this.#initialMembers;
@@ -146,7 +146,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
       onAbortedAtLoss: (_, aborted) => void this.abortedAtLoss.push(aborted),
       access: {
         calls,
-        reachable,
+        reachable: host.reaches,
         survivor,
         outlet: { keep: this.hostOptions().keep, say: (words) => void this.said.push(words) },
         ...(initialMembers && { initialMembers }),

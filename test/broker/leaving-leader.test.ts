@@ -55,9 +55,10 @@ test.each([
   "a cancel while all new replicas vote beside the former leader %s",
   async (_, [first, ...later], answer, end) => {
     const cluster = await BrokerCluster.of(4);
-    const { broker } = cluster.node(1);
+    const { broker, host } = cluster.node(1);
     must(await cluster.until(broker.topics.create({ name: "t", replicas: [first] })));
     must(await cluster.until(cluster.append(1, "t", ["a"])));
+    await cluster.eventually("the first heartbeats", () => [2, 3, 4].every(host.reaches));
     const topic = () => broker.controller.state.topic("t")!;
     const move = (nodes: number[] | null) =>
       broker.cluster.reassign([{ topic: "t", partition: 0, nodes }]);

@@ -20,6 +20,7 @@ test.each([
   const logOf = (name: string) => `${broker.topics.named(name)!.topicId}/0`;
   const beside = [...node.journal.replicas()].find(({ logId }) => logId === logOf("beside"))!;
   const leader = cluster.node(from).host.replica(logOf("t"))!;
+  await cluster.eventually("the first heartbeat", () => cluster.node(from).host.reaches(to));
   node.diskMs.append = 50;
   await cluster.until(broker.cluster.reassign([{ topic: "t", partition: 0, nodes: [from, to] }]));
   const { diskMs } = cluster.node(from);

@@ -100,7 +100,7 @@ export class MemoryNode extends VirtualNode<Life> implements OwnedLogs {
   }
 
   protected async boot(process: Process): Promise<Life> {
-    const { world, journal, host, transport, calls, reachable } = process;
+    const { world, journal, host, transport, calls } = process;
     const { nodeId } = this;
     const fresh = host.logIds().includes("controller") ? null : this.#initialMembers;
     const peers = new PeerList({
@@ -115,7 +115,7 @@ export class MemoryNode extends VirtualNode<Life> implements OwnedLogs {
     });
     peers.open(this.#known);
     const learnPeers = () => peers.ask();
-    const access: ControllerAccess = { world, nodeId, calls, reachable, learnPeers };
+    const access: ControllerAccess = { world, nodeId, calls, reachable: host.reaches, learnPeers };
     const seated = fresh === null ? access : { ...access, initialMembers: fresh };
     let opened: Controller | null = null;
     serveCopies({ ...process, nodeId }, host, () => opened);
@@ -152,7 +152,7 @@ export class MemoryNode extends VirtualNode<Life> implements OwnedLogs {
       journal: process.journal,
       controller,
       nodeId,
-      reachable,
+      reachable: host.reaches,
       recovery: 0,
     });
     return { controller, members, planner, reconciler, confirmer, peers, quarantine };

@@ -30,8 +30,6 @@ export interface Process {
   readonly transport: MemoryTransport;
   readonly calls: RpcChannel;
   readonly host: Host;
-  /** Whether there is a connection to the other node. */
-  readonly reachable: (nodeId: number) => boolean;
 }
 
 /** What a node needs of its cluster. */
@@ -121,9 +119,7 @@ export abstract class VirtualNode<App> implements TransportEvents {
     const onReach = (other: number, reached: boolean): void => calls.onReach(other, reached);
     const parts = { world, journal, nodeId, transport, slabs, onReach };
     const host = createReplicaHost({ ...parts, ...this.hostOptions() });
-    const reachable = (other: number): boolean =>
-      transport.links().some((link) => link.nodeId === other && link.connected);
-    this.process = { world, slabs, journal, transport, calls, host, reachable };
+    this.process = { world, slabs, journal, transport, calls, host };
     await transport.open(this);
     transport.setPeers(this.peers());
     const app = await this.boot(this.process);
