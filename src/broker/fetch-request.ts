@@ -78,7 +78,7 @@ export interface FetchedPartition {
 export interface FetchResponse {
   /** In the order asked for. */
   readonly partitions: readonly (FetchedPartition | (Refusal & { readonly partition: number }))[];
-  /** There may be more that fits: see limits.fetchBatchesMax and fetchReadMsMax. */
+  /** There may be more that fits: see read-limit.ts. */
   readonly isCutShort?: boolean;
   /** See `mayOnlyCount`. */
   readonly isOnlyCounted?: boolean;

@@ -263,6 +263,7 @@ class PendingFetch {
         const read = isSlow ? await reading : reading;
         this.#count(position, read, position.held - held);
         if (isSlow) limit.endSlowRead();
+        if (isSlow && position.nextBytes > maxBytes - this.bytes) limit.countMiss();
         if (read === 0 || limit.isReached) break;
         // The little that still fits behind a large read would cost another trip to the disk, for a whole entry.
         const left = Math.min(maxBytes - this.bytes, position.room);
@@ -298,7 +299,10 @@ class PendingFetch {
       const room = this.#request.maxBytes - this.bytes;
       if (room <= 0 || this.#limit.isReached) return;
       rest = [...now.filter(({ isCut }) => isCut), ...rest.slice(now.length)];
-      for (const one of rest) one.full ||= one.nextBytes > Math.min(room, one.room);
+      for (const one of rest) {
+        one.full ||= one.nextBytes > Math.min(room, one.room);
+        if (one.nextBytes > room) this.#limit.countMiss();
+      }
       rest = rest.filter(({ isUnread }) => isUnread);
     }
   }

@@ -83,3 +83,11 @@ test("a node of an older version, which withholds no batch, fills a read alike",
   );
   expect((await fetch()).counts).toEqual([1, 1, 1, 0, 1]);
 });
+
+test("a read that is all but full does not have every partition read in vain", async () => {
+  const fetch = await far(times(64, [16_000, 16_000]));
+  using run = spyOn(verbs.fetch, "run");
+  const { counts } = await fetch({ maxBytes: 40_000 });
+  expect(counts).toEqual([2, ...times(63, 0)]);
+  expect(run).toHaveBeenCalledTimes(1 + 16);
+});
