@@ -159,13 +159,20 @@ export class Position {
     else this.#told = latest(bounds, this.#told);
   }
 
-  /** Positions are read one after another, and each read at another node is a trip. */
-  async skipIfAtEnd(): Promise<void> {
-    const bounds = this.#offline() ?? (await this.log!.currentBounds(this.#freshness));
+  /** Positions are read one after another, and each read that asks another node is a trip. After this, one that is at its end is
+   *  not read, and one whose replica here has all of the log is read without a trip. */
+  async askEnd(): Promise<void> {
+    const log = this.log!;
+    const bounds = this.#offline() ?? (await log.currentBounds(this.#freshness));
     if ("ok" in bounds) this.refusal = bounds;
     else {
       this.#told = latest(bounds, this.#told);
       this.asked = readEnd(bounds, this.#request.isolation) === this.#next;
+      const { logStartOffset, highWatermark } = bounds;
+      const isWithin = this.#next >= logStartOffset && this.#next <= highWatermark;
+      // A damaged replica may not follow, and a wait would hear of nothing.
+      if (isWithin && log.here?.replica.damaged === false && log.has(highWatermark))
+        this.homeEndMin = highWatermark;
     }
   }
 

@@ -195,14 +195,10 @@ class PendingFetch {
       if (asksOthers && regions.map.areSeveral) return this.#fillAtHome(regions);
       // For two, asking first would save no trip.
       if (where === "here" || this.#positions.length < 3) return this.fill();
-      const idle = this.#positions.filter(
-        (one) =>
-          (this.isWide || one.isFar) &&
-          one.needsTrip &&
-          (asksOthers || !one.log!.isAtHome) &&
-          !one.hasMore,
+      const unsure = this.#positions.filter(
+        (one) => one.needsTrip && (one.log!.isAtHome ? asksOthers : !one.hasMore),
       );
-      return this.fill(portions(idle, tripsAtOnce));
+      return this.fill(portions(unsure, tripsAtOnce));
     };
     return this.#open()?.then(read) ?? read();
   }
@@ -231,8 +227,8 @@ class PendingFetch {
 
   /** Reads on from each position in order until there is enough or nothing more. A read may end early (a file ends,
    *  the cache ends): each position goes on until one brings nothing. What the cache has is read without an await.
-   *  `idle`: those that seem to be at their end; a portion takes its trips side by side when its first one's turn comes. */
-  async fill(idle: readonly (readonly Position[])[] = []): Promise<void> {
+   *  `unsure`: those whose end may be all that must be asked; a portion asks side by side when its first one's turn comes. */
+  async fill(unsure: readonly (readonly Position[])[] = []): Promise<void> {
     const { minBytes, maxBytes } = this.#request;
     const steps = this.isWide ? this.#steps : null;
     // One in line takes the whole turn and gives the rest back, so that the next is woken when its batches are counted.
@@ -242,13 +238,13 @@ class PendingFetch {
     if (turn !== null) steps?.refund(stepsPerTurn);
     const limit = this.#limit;
     if (this.#request.limit === undefined) limit.restart();
-    let [begun, skipped] = [0, 0];
+    let [begun, portion] = [0, 0];
     let shared: readonly Position[] = [];
     for (let at = 0; at < this.#positions.length; at += 1) {
       const position = this.#positions[at];
       if (this.bytes >= maxBytes || limit.isReached) return await this.#learnUnreadBounds();
       if (!position.asked && ++begun % stepsPerTurn === 0) await nextTurn(this.#world);
-      if (position === idle[skipped]?.[0]) await this.#skipAtEnd(idle[skipped++]);
+      if (position === unsure[portion]?.[0]) await this.#askEnds(unsure[portion++]);
       if (shared.includes(position)) continue;
       if (this.bytes > 0 && position.isFar && position.isUnread) {
         shared = this.#farFrom(at);
@@ -323,9 +319,9 @@ class PendingFetch {
     this.#limit.count(batches);
   }
 
-  async #skipAtEnd(some: readonly Position[]): Promise<void> {
+  async #askEnds(some: readonly Position[]): Promise<void> {
     this.#limit.beginSlowRead();
-    await Promise.all(some.filter(({ asked }) => !asked).map((one) => one.skipIfAtEnd()));
+    await Promise.all(some.filter(({ asked }) => !asked).map((one) => one.askEnd()));
     this.#limit.endSlowRead();
     for (const position of some) this.#noteOffline(position);
   }
@@ -347,7 +343,7 @@ class PendingFetch {
     await this.#positions[0]?.log?.open();
     const home = this.#positions.filter(({ log }) => log?.isAtHome === true);
     const away = this.#positions.filter(({ log }) => log?.isAtHome === false);
-    if (away.length > 1) await Promise.all(away.map((position) => position.skipIfAtEnd()));
+    if (away.length > 1) await Promise.all(away.map((position) => position.askEnd()));
     for (const position of home) position.homeEndMin = position.seen;
     this.#historyAgeMs = await this.#fillWithHistory(home, regions);
     if (this.#historyAgeMs !== undefined) return;
