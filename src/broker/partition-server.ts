@@ -10,6 +10,7 @@ import { privateSlice } from "../bytes/slab-pool.ts";
 import type { SlabPool } from "../bytes/slab.ts";
 import { controllerLogId, type Controller } from "../cluster/controller.ts";
 import { refuse, refusalOf, type Refusal } from "../errors.ts";
+import { majorityOf } from "../majority.ts";
 import type { AppendOutcome } from "../partition/append.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Partitions } from "../partition/partitions.ts";
@@ -146,7 +147,7 @@ export class PartitionServer {
     if ("ok" in partition) return { head: partition };
     if (partition.isConfirmedLeader) return { head: { ok: true, leader: this.#parts.nodeId } };
     // Later rounds wait all the same: else a node would ask thirty times a second for each partition that is offline.
-    const isVain = isFirstRound === true && !this.#parts.logs.canElect(partition.logId);
+    const isVain = isFirstRound === true && this.#isStranded(partition);
     return { head: { ok: true, leader: await partition.replica.leader(isVain ? 0 : waitMs) } };
   }
 
@@ -295,10 +296,17 @@ export class PartitionServer {
     if ("ok" in partition || partition.isConfirmedLeader) return partition;
     const { leaderId } = partition.replica.role;
     const isElsewhere = leaderId !== 0 && leaderId !== this.#parts.nodeId;
-    // Without a majority in reach it would hear of no election, and the asker may reach the successor.
-    const waitMs = this.#parts.logs.canElect(logId) ? electionMs : 0;
+    const waitMs = this.#isStranded(partition) ? 0 : electionMs;
     const leader = isElsewhere ? leaderId : await partition.replica.leader(waitMs).catch(() => 0);
     return partition.isConfirmedLeader ? partition : this.#notLed(logId, leader);
+  }
+
+  /** Without a majority in reach it would hear of no election, and the asker may reach the successor. During a move only the log
+   *  knows who votes; a new replica knows nobody yet. */
+  #isStranded({ replica }: Partition): boolean {
+    const { voters } = replica.members;
+    const reached = voters.filter(({ nodeId }) => this.#parts.cluster.reaches(nodeId));
+    return voters.length > 0 && reached.length < majorityOf(voters.length);
   }
 
   #notLed(logId: string, leader: number): Refusal {

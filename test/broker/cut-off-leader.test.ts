@@ -131,3 +131,19 @@ test("a search by time takes no word of a leader that nobody hears", async () =>
   const found = await cluster.until(cluster.broker(4).records.listOffsets(sought));
   expect(found).toMatchObject([{ offset: 1 }]);
 });
+
+test("a voter that is to leave is waited for while it can be elected", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const { topics, cluster: verbs } = cluster.broker(3);
+  must(await cluster.until(topics.create({ name: "t", replicas: [[1]] })));
+  must(await cluster.until(cluster.append(3, "t", ["a"])));
+  // Node 2 gets no copy, and would wait for a leader in vain.
+  cluster.network.clog(1, 2);
+  await cluster.world.run(3_000);
+  must((await cluster.until(verbs.reassign([{ topic: "t", partition: 0, nodes: [2] }])))[0]);
+  await cluster.world.run(1_000);
+  cluster.node(1).crash();
+  await cluster.until(cluster.node(1).start());
+  await cluster.world.run(1_500);
+  expect(await cluster.until(cluster.read(3, "t"), 500)).toEqual(["a"]);
+});
