@@ -64,6 +64,8 @@ export class Supervisor {
   #goal: { readonly at: number; readonly topics: readonly SourceTopic[] } | null = null;
   /** Of the round before, so the source must have all that they had. */
   #copies: ReadonlyMap<string, Copy> = new Map();
+  /** Names that the source has left out though the key may read them. */
+  #deleted = new Set<string>();
   #completeAt = 0;
   #clientsDue = -Infinity;
   #aclsDue = -Infinity;
@@ -112,13 +114,12 @@ export class Supervisor {
     );
     this.#copies = copies;
     const names = new Set(topics.map(({ name }) => name));
-    for (const topic of topicsOf(link, mirror.name))
-      if (isMirrored(topic) && !names.has(topic.name))
-        this.#problems.push({
-          topic: topic.name,
-          detail: "The source has deleted it, or no longer lets the mirror read it",
-        });
-    this.#noteProgress({ at, topics }, copies);
+    const missing = topicsOf(link, mirror.name)
+      .filter((topic) => isMirrored(topic) && !names.has(topic.name))
+      .map(({ name }) => name);
+    const detail = "The source has deleted it, or no longer lets the mirror read it";
+    for (const topic of missing) this.#problems.push({ topic, detail });
+    if (await this.#areDeleted(missing)) this.#noteProgress({ at, topics }, copies);
     await this.#copyClients(copies);
     const due = [...copies.values()].filter(({ isDue }) => isDue && this.#clients?.isWhole);
     // Whoever sees a topic owned here must also see which groups were left ahead.
@@ -134,6 +135,19 @@ export class Supervisor {
       needed: [],
     });
     await changeRows(link, [mirrorTable.replace(mirror.name, mirror, { ...mirror, back: null })]);
+  }
+
+  /** Of topics that the source has left out. One that the key may not read goes on taking records there. */
+  async #areDeleted(missing: readonly string[]): Promise<boolean> {
+    this.#deleted = this.#deleted.intersection(new Set(missing));
+    for (const topic of missing) {
+      if (this.#deleted.has(topic)) continue;
+      // With nothing to compare, the source only checks the right.
+      const asked = this.#link.remote.ask("compare", { topic, samples: [], ends: [] });
+      if ((await asked.catch(() => null)) === null) return false;
+      this.#deleted.add(topic);
+    }
+    return true;
   }
 
   async #copyAclsAlone(): Promise<void> {

@@ -1,6 +1,6 @@
 // Up to when a mirror says that it has everything.
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
 import { granted } from "../../src/errors.ts";
 import { appendPage } from "../../src/mirror/pages.ts";
@@ -32,6 +32,30 @@ test("a copy that always lags a little makes progress after the source has delet
   sites.lostVerb = "describe";
   await world.run(3_000);
   expect(cutAt - b.mirrors.list()[0].completeAt!).toBeLessThan(4_000);
+});
+
+test("a mirror claims no records of a topic that it may no longer read, until it has them", async () => {
+  const { sites, world, a, b } = await mirrored();
+  granted(await world.until(a.broker.topics.create({ name: "t2", partitions: 1 })));
+  await world.run(3_000);
+  const atCut = async () => {
+    await world.run(5_000);
+    sites.lostVerb = "describe";
+    await world.run(3_000);
+    sites.lostVerb = "";
+    return b.mirrors.list()[0].completeAt;
+  };
+  const checks = (["allows", "authorize"] as const).map((check) =>
+    spyOn(a.security, check).mockImplementation(
+      (_, __, resource) => resource.type !== "topic" || resource.name !== "t",
+    ),
+  );
+  await world.run(1);
+  const writtenAt = world.now();
+  await write(a, "c");
+  expect(await atCut()).toBeLessThan(writtenAt);
+  for (const check of checks) check.mockRestore();
+  expect(await atCut()).toBeGreaterThan(writtenAt);
 });
 
 test.each([
