@@ -60,15 +60,12 @@ export class NodeJobs {
     broker.internals.calls.serve(jobVerb, async (call) => await (await this.open()).answer(call));
   }
 
-  /** Once the door is open. The answer's stop() ends the tasks first. Throws the Fault invalid_config for a bad port or folder. */
+  /** Once the door is open. The answer's stop() ends the tasks first. Throws the Fault invalid_config for a bad port. */
   async start<Ports extends Served>(door: ServeOptions["door"], ports: Ports) {
     const own = new Map<OwnPort, Served>();
     try {
-      const { opened, options } = this.#parts;
-      if (options.jobs?.files || options.jobs?.secrets)
-        (await import("../jobs/folders.ts")).checkApart({ ...options.jobs, data: opened.dir });
       for (const api of ["connect", "ksql", "s2"] as const) {
-        const address = options.jobs?.[api] ?? null;
+        const address = this.#parts.options.jobs?.[api] ?? null;
         if (address !== null) own.set(api, await this.#openPort(api, address, door));
       }
     } catch (fault) {

@@ -185,9 +185,12 @@ export async function startNode(
   given: NodeOptions,
   lost: Fault | null = null,
 ): Promise<RunningNode | FolderHeld> {
-  const { kafka = null, storage } = given;
-  if ("dir" in storage) checkJournalPlace(storage.dir, given.log ?? silentLog);
-  const known = kafka === null || !("dir" in storage) ? kafka : withKnownPort(storage.dir, kafka);
+  const { kafka = null, storage, jobs } = given;
+  const data = "dir" in storage ? storage.dir : null;
+  if (jobs?.files || jobs?.secrets)
+    (await import("../jobs/folders.ts")).checkApart({ ...jobs, data });
+  if (data !== null) checkJournalPlace(data, given.log ?? silentLog);
+  const known = kafka === null || data === null ? kafka : withKnownPort(data, kafka);
   // Members that start together on one machine find the same Kafka port free, and only one of them gets it.
   const missed: number[] = [];
   for (;;) {

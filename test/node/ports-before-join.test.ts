@@ -13,7 +13,7 @@ async function member(dir: string, urls: readonly string[]) {
   return { storage: { dir }, version: "0.1.0", http: await spare(), peer };
 }
 
-test("a newcomer that cannot have one of its ports does not join", async () => {
+test("a newcomer that cannot have one of its ports or folders does not join", async () => {
   const dir = mkdtempSync(join(tmpdir(), "rivulet-ports-"));
   using _folder = { [Symbol.dispose]: () => rmSync(dir, { recursive: true, force: true }) };
   const founder = await member(join(dir, "1"), []);
@@ -30,6 +30,7 @@ test("a newcomer that cannot have one of its ports does not join", async () => {
     [{ kafka: kafkaAt(usual.http) }, { members: { port: "kafka" } }],
     [{ registry: { ...taken, isMovable: false } }, { code: "invalid_config" }],
     [{ jobs: { s2: taken } }, { code: "invalid_config" }],
+    [{ jobs: { files: dir } }, { code: "invalid_config" }],
   ];
   for (const [wrong, fault] of cases) {
     const thrown = await startNode({ ...usual, ...wrong }).catch((thrown: unknown) => thrown);
