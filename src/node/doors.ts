@@ -18,6 +18,7 @@ import { rememberPort } from "./known-kafka-port.ts";
 import { lazyParts } from "./lazy-parts.ts";
 import { answerLog } from "./answer-log.ts";
 import { silentLog } from "./logs.ts";
+import { ownPortsAt } from "./member-ports.ts";
 import { NodeMonitoring } from "./monitoring.ts";
 import type { Parts } from "./node.ts";
 
@@ -165,6 +166,7 @@ async function withRegistryPort(
     connectionsMax: sidePortConnectionsMax(settings),
     dir,
     hasSchemas,
+    reserved: ownPortsAt(registry, options),
     world,
     log,
   });

@@ -1,6 +1,6 @@
 // A member's ports before they are open: the cluster hears of the node, and of where it listens, long before that.
 
-import { addressText } from "../address.ts";
+import { addressText, isWildcard } from "../address.ts";
 import { Fault } from "../errors.ts";
 import type { HostPort } from "../kafka/addresses.ts";
 import { mayMove } from "./known-kafka-port.ts";
@@ -19,15 +19,20 @@ export async function withPort(
   const { freePort, nextFreePort } = await import("./free-port.ts");
   const port = http.port === 0 ? await freePort(http.host) : http.port;
   if (kafka === null) return { ...options, http: { ...http, port } };
-  const listen = {
-    ...kafka.listen,
-    port: await nextFreePort(kafka, [...missed, port, peer.listen.port]),
-  };
+  const others = [...missed, port, peer.listen.port, ...ownPortsAt(kafka.listen, options)];
+  const listen = { ...kafka.listen, port: await nextFreePort(kafka, others) };
   if (kafka.isMovable && listen.port !== kafka.listen.port) {
     const { tellTaken } = await import("./kafka-port.ts");
     await tellTaken(kafka.listen, options.log ?? silentLog);
   }
   return { ...options, http: { ...http, port }, kafka: { ...kafka, listen, isTold: true } };
+}
+
+/** Those of --connect, --ksql and --s2 at that host. They open late, and a port that moves must leave them free. */
+export function ownPortsAt({ host }: HostPort, { jobs = {} }: NodeOptions): number[] {
+  return [jobs.connect, jobs.ksql, jobs.s2].flatMap((own) =>
+    own?.port && (own.host === host || [own.host, host].some(isWildcard)) ? own.port : [],
+  );
 }
 
 /** Throws for a port that cannot be bound beside the node's others, and cannot move. Nothing is kept: one that is taken after

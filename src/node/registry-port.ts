@@ -25,6 +25,8 @@ export interface RegistryPortOptions {
 interface Needs extends Pick<ServeOptions, "door" | "tls" | "proxies" | "connectionsMax"> {
   readonly dir: string | null;
   readonly hasSchemas: boolean;
+  /** Ports that the node is yet to open for something else. */
+  readonly reserved?: readonly number[];
   readonly world: World;
   readonly log: Log;
 }
@@ -44,6 +46,7 @@ export async function openRegistryPort(wanted: RegistryPortOptions, needs: Needs
     close: () => undefined,
   };
   for (let port = first; ; port += 1) {
+    if (isMovable && needs.reserved?.includes(port)) continue;
     try {
       const served = await serve({ door, world, host, port, tls, proxies, connectionsMax });
       if (file !== null && known === null) writeHint(file, port);

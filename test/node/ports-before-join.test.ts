@@ -42,3 +42,21 @@ test("a newcomer that cannot have one of its ports or folders does not join", as
   await second.stop({ graceMs: 0 });
   expect(second.identity.nodeId).toBe(2);
 }, 60_000);
+
+test.each(["connect", "ksql", "s2"])(
+  "ports that move leave the one of --%s free",
+  async (flag) => {
+    const dir = mkdtempSync(join(tmpdir(), "rivulet-ports-"));
+    using _folder = { [Symbol.dispose]: () => rmSync(dir, { recursive: true, force: true }) };
+    const chosen = await spare();
+    const node = (await startNode({
+      ...(await member(dir, [])),
+      registry: { ...chosen, isMovable: true },
+      kafka: { listen: chosen, advertise: null, isMovable: true },
+      jobs: { [flag]: chosen },
+    })) as RunningNode;
+    await node.stop({ graceMs: 0 });
+    expect([...node.ownUrls.values()]).toEqual([`http://127.0.0.1:${chosen.port}`]);
+  },
+  60_000,
+);
