@@ -35,11 +35,11 @@ export interface AppendPlan {
   readonly timestamp?: number;
 }
 
-/** Waits for what the journal does by itself. */
+/** Waits for what the journal does by itself: 10 s on an idle thread. It counts looks and not time, for beside twenty nodes on a
+ *  crowded machine each turn of the event loop took a second, and so did each step of what is waited for. */
 export async function until(holds: () => boolean): Promise<void> {
-  const end = performance.now() + 10_000;
-  while (!holds()) {
-    if (performance.now() > end) throw new Error(`Waited 10 s for ${String(holds)}`);
+  for (let looks = 1; !holds(); looks++) {
+    if (looks > 2_000) throw new Error(`Waited in vain for ${String(holds)}`);
     await Bun.sleep(5);
   }
 }
