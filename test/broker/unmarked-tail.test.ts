@@ -32,3 +32,36 @@ test.each(Object.keys(harms))(
   },
   60_000,
 );
+
+test.each(["full", "os"] as const)(
+  "a tail that a start found in the page cache outlives a power cut once it was read, under durability %s",
+  async (durability) => {
+    const cluster = await BrokerCluster.of(1);
+    const node = cluster.node(1);
+    const killAndStart = (): Promise<void> => {
+      const cached = node.store.crash("process");
+      node.crash();
+      node.store = cached;
+      return cluster.until(node.start());
+    };
+    granted(await cluster.until(node.broker.topics.create({ name: "t" })));
+    cluster.journal.durability = durability;
+    await killAndStart();
+    granted(await cluster.until(cluster.append(1, "t", ["a"])));
+    const { disk } = node.store;
+    const append = disk.append.bind(disk);
+    disk.append = (write) =>
+      append({ ...write, sync: false }).then(() => Promise.withResolvers<void>().promise);
+    // So many sectors that the cut takes one.
+    const unanswered = "b".repeat(50_000);
+    void cluster.append(1, "t", [unanswered]);
+    await cluster.world.run(100);
+    await killAndStart();
+    harms["hangs"](node.store.disk);
+    expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a", unanswered]);
+    node.crash();
+    await cluster.until(node.start());
+    expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a", unanswered]);
+  },
+  60_000,
+);
