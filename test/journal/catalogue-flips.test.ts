@@ -241,6 +241,7 @@ test("a running journal makes its damaged catalogue again", async () => {
 test.each([
   ["a log's id", kept.logId, 7],
   ["the name of a column", "living_rows", 0],
+  ["the name of a column that no index has", "last_term", 1],
 ])("a start finds a flipped bit in %s", (_, text, bit) => {
   const bytes = Buffer.from(whole);
   bytes[bytes.indexOf(text)] ^= 1 << bit;

@@ -145,14 +145,14 @@ describe("no space left", () => {
     const a = one.journal.createReplica({ logId: "a/0", incarnation: 1 });
     await write(one, a, [command(1)]);
     const part = { index: logIndex(1), last: false, bytes: new Uint8Array(10) };
-    const save = async (number: number, last = false) =>
+    const save = (number: number, last = false) =>
       one.journal.enqueue({ replica: a, state: { ...part, number, last } });
     await save(0);
     one.store.disk.failNext("append", "storage_full");
     expect((await faultOf(write(one, a, [command(2)]))).code).toBe("storage_full");
     one.world.advance(1_000);
     await write(one, a, [command(2)]);
-    expect((await faultOf(save(1, true))).code).toBe("overloaded");
+    expect(() => void save(1, true)).toThrow(expect.objectContaining({ code: "overloaded" }));
     const again = await rig(one.store.crash("process"));
     expect(again.journal.state(a).snapshotIndex as number).toBe(0);
     await again.journal.close();
@@ -317,9 +317,11 @@ test("enqueue() refuses when the queue is full, and queues nothing", async () =>
 });
 
 test("a vote alone is on the platter when it is answered", async () => {
-  const one = await rig();
+  const one = await rig(null, { fileRowsMax: 4 });
   const a = one.journal.createReplica({ logId: "a/0", incarnation: 1 });
-  await write(one, a, [planAt(1)]);
+  // They fill a file: until a checkpoint has the log, each of its writes brings a row that declares it.
+  await write(one, a, [planAt(1), planAt(2), planAt(3), planAt(4)]);
+  await settle();
   const hardState = { term: term(2), vote: 3, commit: logIndex(0) };
   await one.journal.enqueue({ replica: a, hardState });
   const again = await rig(one.store.crash("power"));

@@ -118,6 +118,15 @@ test("a flipped bit in a block's time, or in its index, lets neither retention n
   }
 });
 
+test("retention passes no young record though all copies of its time agree on an old one", () => {
+  const all = outOfOrder().with(249, oneEntry({ index: 250, bytes: 1_500, maxTimestamp: 30_000 }));
+  const { path, whole, flipped } = sealed(join(dir, "all-times"), all);
+  const reading = flipped(99, 0);
+  const aged = whole.map((byte, at) => (byte === 0x4a && whole[at + 1] === 0x4b ? 0x0a : byte));
+  writeFileSync(path, aged);
+  expect(reading.find(name, { youngerThan: 10_000, ...whole300 })!.index).toBeLessThanOrEqual(50);
+});
+
 test("a young record below the log's start does not hold retention up", () => {
   const { flipped } = sealed(join(dir, "deleted"), outOfOrder());
   for (const fromIndex of [251, 295]) {

@@ -155,6 +155,8 @@ for (const [form, make] of [
       expect(await find({ keptBytes: 200_001, fromIndex: 1, endIndex: 301 })).toEqual(place(1));
       expect(await find({ keptBytes: 200_000, fromIndex: 1, endIndex: 301 })).toEqual(place(101));
       expect(await find({ keptBytes: 200_000, fromIndex: 1, endIndex: 201 })).toEqual(place(1));
+      // The caller has counted the second run's end as rows.
+      expect(await find({ keptBytes: 100_000, fromIndex: 1, endIndex: 151 })).toEqual(place(1));
       expect(await find({ keptBytes: 0, fromIndex: 1, endIndex: 301 })).toBeNull();
       expect(await find({ youngerThan: 1_500, ...all })).toEqual(place(150));
       expect(await find({ youngerThan: 3_001, ...all })).toBeNull();

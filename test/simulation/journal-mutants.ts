@@ -146,7 +146,7 @@ export const journalMutants: readonly Mutant[] = [
     file: "src/journal/segment-reading.ts",
     find: "run.lastIndex < endIndex",
     replace: "run.firstIndex < endIndex",
-    test: "test/simulation/simulation.test.ts",
+    test: "test/journal/segments.test.ts",
   },
   {
     id: "a state goes on behind a write that failed",
@@ -467,8 +467,8 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "the catalogue's times and sizes stand only once",
     file: "src/journal/catalogue.ts",
-    find: "db.exec(secondCopy);",
-    replace: "",
+    find: "ON segment (${checkedColumns})",
+    replace: "ON segment (file, span)",
     test: "test/journal/catalogue-flips.test.ts",
   },
   {

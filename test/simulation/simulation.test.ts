@@ -19,15 +19,6 @@ describe("one simulated node", () => {
     patienceMs,
   );
 
-  test(
-    "retention by size counts nothing twice that is sealed and merged meanwhile",
-    async () => {
-      const { acknowledged } = await simulate({ seed: 480006358, loadMs: 5_000 });
-      expect(acknowledged).toBeGreaterThan(0);
-    },
-    patienceMs,
-  );
-
   test("the same seed gives the same trace", async () => {
     const first = await simulate({ seed: 7, loadMs: 2_000 });
     const second = await simulate({ seed: 7, loadMs: 2_000 });
