@@ -81,7 +81,7 @@ export async function move(cluster: BrokerCluster, via: number, nodes: readonly 
 }
 
 /** Writes to another topic. The answer destroys that flush while the node is down, which marks all of its replicas. */
-async function writeToLose(cluster: BrokerCluster, node: BrokerNode): Promise<() => void> {
+export async function writeToLose(cluster: BrokerCluster, node: BrokerNode): Promise<() => void> {
   const { nodeId, broker } = node;
   must(await cluster.until(broker.topics.create({ name: "beside", replicas: [[nodeId]] })));
   must(await cluster.until(cluster.append(nodeId, "beside", ["x"])));

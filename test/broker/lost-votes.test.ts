@@ -2,11 +2,12 @@
 
 import { expect, test } from "bun:test";
 
+import { hasLostVote } from "../../src/consensus/recollection.ts";
 import { isSilenced } from "../../src/consensus/replica-faults.ts";
 import { refuse } from "../../src/errors.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
-import { move, runLostVote, type LostVoteCase } from "./lost-vote-sweep.ts";
+import { move, runLostVote, writeToLose, type LostVoteCase } from "./lost-vote-sweep.ts";
 
 test.each<LostVoteCase>([
   { from: [1, 2], to: [1, 3], loser: 3, loss: "at the restart", step: 7 },
@@ -18,6 +19,28 @@ test.each<LostVoteCase>([
   { from: [1], to: [2, 3], loser: 3, loss: "at the restart", step: 16 },
 ])("a lost write and a restart stop no move: %j", async (row) => {
   expect(await runLostVote(row)).toBe(true);
+});
+
+test("a look for damage does not silence one of two voters that hears of a third", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const [{ broker }, loser] = cluster.nodes;
+  const loseWrite = await writeToLose(cluster, loser);
+  must(await cluster.until(broker.topics.create({ name: "t", replicas: [[1, 2]] })));
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  await cluster.world.run(500);
+  loser.crash();
+  loseWrite();
+  await cluster.until(loser.start());
+  await cluster.world.run(3_000);
+  await move(cluster, 1, [1, 2, 3]);
+  const replica = loser.host.replica(`${broker.topics.named("t")!.topicId}/0`)!;
+  await cluster.eventually("the third voter", () => replica.members.voters.length === 3);
+  await cluster.world.run(100);
+  replica.lookForDamage();
+  expect([hasLostVote(loser.journal.state(replica.number)), replica.damaged]).toEqual([
+    true,
+    false,
+  ]);
 });
 
 /** The voters are `holder` and `loser`, which is down and has lost "b". `former` lacks it too, and has missed its removal. */

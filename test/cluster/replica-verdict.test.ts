@@ -1,8 +1,8 @@
-// Which replica with a lost vote gets a floor, and which one.
+// Which replica that may have forgotten goes on; which one with a lost vote gets a floor, and which floor.
 
 import { expect, test } from "bun:test";
 
-import { floorFor } from "../../src/cluster/replica-verdict.ts";
+import { floorFor, verdictOn } from "../../src/cluster/replica-verdict.ts";
 import { nobody } from "../../src/consensus/configuration.ts";
 
 /** Replicas 1 to 3 in term 5, each with a longer log than the one before. */
@@ -56,4 +56,13 @@ test.each([
   const [own, , other] = copiesIn([1, 3], []);
   const configuration = { ...other.configuration, ...known };
   expect(floorFor(own, [{ ...other, configuration }])).toBeNull();
+});
+
+test.each([
+  ["goes on without a learner that is ahead", [1], { kind: "admit", ahead: [3] }],
+  ["does not while it knows a former voter, which it could elect", [1, 2], null],
+])("verdictOn() a replica that has become the only voter %s", (_, voters, verdict) => {
+  const [own, , learner] = copiesIn(voters, []);
+  const configuration = { state: { ...nobody, voters: [1], learners: [3] }, index: 3, changes: [] };
+  expect(verdictOn(own, [{ ...learner, configuration }], false) as unknown).toEqual(verdict);
 });

@@ -196,9 +196,10 @@ describe("a failed flush", () => {
     const { replica, machine } = cluster.on(leader.nodeId);
     const first = replica.lastIndex + 1;
     cluster.network.isolate(leader.nodeId);
-    replica.propose(command(replica, "durable here"), replica.role.term);
+    for (const word of ["durable", "here"])
+      replica.propose(command(replica, word), replica.role.term);
     await cluster.world.run(50);
-    expect(leader.journal.state(replica.number).lastIndex).toBe(first as never);
+    expect(leader.journal.state(replica.number).lastIndex).toBe(logIndex(first + 1));
     leader.store.disk.failNext("append", "storage_full");
     replica.propose(command(replica, "refused"), replica.role.term);
     await cluster.eventually("the failure", () => machine.lost.length > 0, 500);

@@ -489,6 +489,13 @@ describe("snapshots", () => {
       ["MsgAppResp", 1],
     ]);
   });
+
+  test("that end before the log begins take no commit back", () => {
+    const node = nodeOn(storageOf(three));
+    node.step(from(2, "MsgSnap", { term: 3, snapshot }));
+    node.step(from(2, "MsgSnap", { term: 3, snapshot: { ...snapshot, index: 10 } }));
+    expect([node.core.log.committed, node.core.log.lastIndex()]).toEqual([20, 20]);
+  });
 });
 
 describe("a configuration that cannot work is refused at construction", () => {

@@ -486,6 +486,7 @@ export const lostWriteMutants: readonly Mutant[] = [
     file: "src/cluster/quarantine.ts",
     find: "!this.#candidate(logId)?.stored",
     replace: "false",
+    also: { file: "src/cluster/reconciler.ts", find: "      this.#lookAtGone();", replace: "" },
     test: "test/broker/closed-replicas.test.ts",
   },
   {
@@ -508,7 +509,7 @@ export const lostWriteMutants: readonly Mutant[] = [
     file: "src/cluster/replica-verdict.ts",
     find: "hasFormerVoters ||",
     replace: "",
-    test: "test/broker/closed-replicas.test.ts",
+    test: "test/cluster/replica-verdict.test.ts",
   },
   {
     id: "a seeming sole voter gives up a promoted learner",

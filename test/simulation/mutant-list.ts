@@ -261,6 +261,7 @@ export const coreMutants: readonly Mutant[] = [
     file: "raft/snapshots.ts",
     find: "if (snapshot.index <= log.committed) return false;",
     replace: "",
+    test: "test/raft/raw-node.test.ts",
   },
   {
     id: "configuration is lost in a snapshot",
