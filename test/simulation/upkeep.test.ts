@@ -335,6 +335,7 @@ test("a leader with old metadata does not move to a replica that was given up si
   move([2, 4]);
   check();
   for (const voter of [2, 4]) for (const target of [5, 6]) site.network.cut(voter, target);
+  using changes = spyOn(HostedReplica.prototype, "changeMembers");
   move([6]);
   site.run(500);
   // Nodes 4 and 6 do not hear that the move has another target.
@@ -343,8 +344,13 @@ test("a leader with old metadata does not move to a replica that was given up si
   const leaving = () => idsOf(controller.state.topic("t")!.moves.get(0)!.removing);
   demand(site, "node 6 is given up", () => !leaving().includes(6));
   for (const voter of [2, 4]) site.network.heal(voter, 6);
-  site.await(cluster.setMaintenance(2, "restart"));
+  const leader = changes.mock.contexts.at(-1) as HostedReplica;
+  changes.mockClear();
+  site.await(leader.transferLeadership(4));
   site.run(11_000);
+  expect(leader.role.leaderId).toBe(4);
+  const wanted = changes.mock.calls.flatMap(([{ voters, learners }]) => [...voters, ...learners]);
+  expect(idsOf(wanted)).not.toContain(6);
   expect(site.await(scene.clients.write(site.brokers[3], place))).toHaveProperty("offset");
   check();
 }, 60_000);
