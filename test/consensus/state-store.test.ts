@@ -123,9 +123,9 @@ test("an own state ends where a leader's takes its place", async () => {
   await flushed();
   store.installing();
   await flushed();
+  expect(written).toEqual(["40/0", "40/1", "40/2"]);
   // Whoever waits for it would cut the log.
   expect(await saved).toBe("overloaded");
-  expect(written).toEqual(["40/0", "40/1", "40/2"]);
 });
 
 test("a state that is stored already is not due again before more was written", async () => {
