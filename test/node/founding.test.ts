@@ -99,8 +99,10 @@ test("a first node that lost its disk and was restarted while the others were of
   // It has no majority, and is never ready.
   cluster.program = { until: "/livez" };
   await cluster.restart(second);
+  await until("its last words", async () =>
+    first.process.output().includes("Move the folder aside"),
+  );
   await first.process.exited;
-  expect(first.process.output()).toContain("Move the folder aside");
 }, 90_000);
 
 test("any other member that lost its disk, and has no --join, stops too", async () => {

@@ -86,6 +86,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     file: "src/broker/partition-verbs.ts",
     find: "before >= 0",
     replace: "true",
+    also: { file: "src/broker/offsets.ts", find: "(before >= 0) return", replace: "(true) return" },
     test: "test/broker/slow-links.test.ts",
   },
   {
