@@ -53,7 +53,7 @@ export const tierMutants: readonly Mutant[] = [
   },
   {
     id: "tier: objects that hang keep their bucket shunned",
-    file: "src/tier/tier-reader.ts",
+    file: "src/tier/bucket-hangs.ts",
     find: "if (!this.#isKnownToHang(key, now)) ",
     replace: "",
     test: wideReads,

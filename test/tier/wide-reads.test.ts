@@ -1,8 +1,8 @@
 // Requests that read many tiered partitions, from a store that is well and from one that is silent.
 
 import { expect, mock, setDefaultTimeout, spyOn, test } from "bun:test";
-import type { Fault } from "../../src/errors.ts";
-import type { Manifest } from "../../src/partition/tier-manifest.ts";
+import { Fault } from "../../src/errors.ts";
+import type { Manifest, TierObject } from "../../src/partition/tier-manifest.ts";
 import type { Buckets } from "../../src/tier/buckets.ts";
 import { encodeIndex } from "../../src/tier/object-format.ts";
 import { TierReader } from "../../src/tier/tier-reader.ts";
@@ -133,4 +133,71 @@ test("reads do not pile up without end before a store that is slow", async () =>
   expect(ends.filter((one) => one === "read")).toHaveLength(80);
   expect(ends.filter((one) => one === unavailable.code)).toHaveLength(920);
   expect(failed).toHaveBeenCalledTimes(920);
+});
+
+/** A reader of objects without blocks, which answer in 50 ms unless they hang. */
+function readerOf(isHanging: (object: TierObject) => boolean) {
+  const world = new StillWorld();
+  const index = mock(async (_: string, object: TierObject) => {
+    if (!isHanging(object)) return await sleep(world, 50).then(() => encodeIndex([]));
+    await sleep(world, 4_000);
+    throw new Fault("tier_unavailable", "It hangs");
+  });
+  const reader = new TierReader(world, { index } as unknown as Buckets, (fault) => fault);
+  function read(name: string, region = "eu"): Promise<string> {
+    const objects = [{ name, region, nextOffset: 1, maxTimestamp: 1 }];
+    const least = { offset: 0, timestamp: 0 };
+    return reader.block("t/0", { objects } as unknown as Manifest, least).then(
+      () => "read",
+      ({ message }: Fault) => message,
+    );
+  }
+  /** One after the other, as a fetch does. */
+  async function readAll(prefix: string, count: number, ends: string[] = []): Promise<void> {
+    for (let n = 0; n < count; n++) ends.push(await read(`${prefix}${n}`));
+  }
+  return { world, index, read, readAll };
+}
+
+test("a stall now and then fails its own reader alone", async () => {
+  const { world, readAll } = readerOf(({ name }) => name.endsWith("50"));
+  const ends: string[] = [];
+  void readAll("", 300, ends);
+  await world.run(30_000);
+  expect(ends.filter((end) => end !== "read")).toEqual(["It hangs", "It hangs", "It hangs"]);
+});
+
+test("among the answers to others, a fetch that meets the same hangs again waits for two", async () => {
+  const { world, readAll } = readerOf(({ name }) => name.startsWith("bad"));
+  void readAll("good", 1_000);
+  void readAll("bad", 6);
+  await world.run(35_000);
+  const ends: string[] = [];
+  void readAll("bad", 6, ends);
+  await world.run(9_000);
+  expect(ends).toHaveLength(6);
+});
+
+test("a bucket that is back is read at once, however much waits for a silent one", async () => {
+  const silent = new Set(["eu", "us"]);
+  const { world, read, readAll } = readerOf(({ region }) => silent.has(region));
+  void readAll("", 1_000);
+  await world.run(9_000);
+  void (async () => [await read("x", "us"), await read("x", "us"), await read("x", "us")])();
+  await world.run(9_000);
+  silent.delete("us");
+  await world.run(15_000);
+  const reading = read("x", "us");
+  await world.run(50);
+  expect(await reading).toBe("read");
+});
+
+test("the line of probes has an end", async () => {
+  let isSilent = true;
+  const { world, index, readAll } = readerOf(() => isSilent);
+  void readAll("", 11_000);
+  await world.run(9_000);
+  isSilent = false;
+  await world.run(100_000);
+  expect(index).toHaveBeenCalledTimes(2 + 10_000);
 });
