@@ -13,6 +13,7 @@ import {
   type LeasedRecord,
   type Settlement,
 } from "../broker/shares.ts";
+import { placeOf } from "../cluster/initial-members.ts";
 import { granted } from "../errors.ts";
 import { waitOutDebt } from "../security/debt.ts";
 import { callerFor } from "../security/owners.ts";
@@ -204,6 +205,10 @@ export class Driver {
     if (signal.aborted) return { ok: true, records: [], leaseMs: 0 };
     const fault = rightsFault(security, this.#owner, settings);
     if (fault !== null) throw new Error(fault);
+    // A topic may have been made anew since the last lease.
+    this.#history.forgetPartitions(
+      (logId) => broker.topics.withId(placeOf(logId)!.topicId) !== null,
+    );
     // One write may wake every subscription that rests.
     const share = load.isCrowded ? 0 : this.#isBusy ? Infinity : heldCharsMax.ofNode / load.drivers;
     const leased = await (
@@ -223,7 +228,10 @@ export class Driver {
       deliveryLimit: settings.retry.attempts === null ? Infinity : leaseLimits.deliveryLimitMax,
       deadLetterTopic: settings.deadLetterTopic ?? undefined,
       internal: true,
-      onAsked: (logId, trouble) => this.#history.asked(logId, trouble?.detail ?? null, world.now()),
+      // A search for a leader may outlast its lease, and the driver.
+      onAsked: (logId, trouble) => {
+        if (!signal.aborted) this.#history.asked(logId, trouble?.detail ?? null, world.now());
+      },
       signal,
     });
     const taken = granted(leased);

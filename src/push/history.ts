@@ -68,8 +68,8 @@ export class History implements Report {
   }
 
   /** The next lease may be of others. */
-  forgetPartitions(): void {
-    this.#stuck.clear();
+  forgetPartitions(stays: (logId: string) => boolean = () => false): void {
+    for (const logId of this.#stuck.keys()) if (!stays(logId)) this.#stuck.delete(logId);
   }
 
   leased(): void {

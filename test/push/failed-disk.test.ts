@@ -9,6 +9,7 @@ import { Partition } from "../../src/partition/partition.ts";
 import { Push } from "../../src/push/push.ts";
 import { DiskHold } from "../../src/security/disk-hold.ts";
 import { Security } from "../../src/security/security.ts";
+import { sleep } from "../../src/world.ts";
 import { batchOf } from "../broker/batches.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { must } from "../broker/harness.ts";
@@ -155,6 +156,41 @@ test.each([[[0, 1]], [[1]]])(
     outage.mockRestore();
     await cluster.eventually("all records", () => send.mock.calls.length === 6);
     await cluster.world.run(100);
+    expect([(await push.report(subscription)).problem, push.samples()]).toEqual([null, []]);
+  },
+);
+
+test.each(["its topic is made anew between two leases", "it is paused during a search"])(
+  "the trouble of a partition does not stay for good when %s",
+  async (change) => {
+    await loadShares();
+    const cluster = await BrokerCluster.of(1);
+    const answer = Promise.withResolvers<Awaited<ReturnType<Outbound["send"]>>>();
+    using send = spyOn(Outbound.prototype, "send").mockReturnValue(answer.promise);
+    const push = pushAt(cluster, 1);
+    const { topics, records } = cluster.broker(1);
+    must(await cluster.until(topics.create({ name: "t", partitions: 2 })));
+    const appends = [{ topic: "t", partition: 0, batch: batchOf("a") }];
+    await cluster.until(
+      records.produce({ acks: "all", timeoutMs: 3_000, trusted: false, appends }),
+    );
+    const { finder } = cluster.node(1).broker.internals.topics.byName("t")!.log(1)!;
+    using _ = spyOn(finder, "now").mockReturnValue(null);
+    using __ = spyOn(finder, "find").mockImplementation((ms) =>
+      sleep(cluster.world, ms).then(() => refuse("not_leader_or_follower", "Nobody leads")),
+    );
+    const { subscription } = await cluster.until(subscribe(push, "b"));
+    await cluster.eventually("a request", () => send.mock.calls.length > 0);
+    if (change.includes("paused"))
+      await cluster.until(push.setState("b", "paused", () => undefined));
+    else {
+      await cluster.world.run(1_000);
+      expect((await push.report(subscription)).problem).toBe("Nobody leads");
+      must(await cluster.until(topics.delete("t")));
+      must(await cluster.until(topics.create({ name: "t", partitions: 1 })));
+    }
+    answer.resolve({ status: 204, headers: {}, text: "" });
+    await cluster.world.run(5_000);
     expect([(await push.report(subscription)).problem, push.samples()]).toEqual([null, []]);
   },
 );
