@@ -40,7 +40,7 @@ export class SimulatedBucket implements ObjectStore {
 
   put(key: string, bytes: Uint8Array): Promise<void> {
     return this.#answer(isClaim(key) ? "claim" : "put", () => {
-      if (!this.#lies()) (isClaim(key) ? this.claims : this.objects).set(key, this.#copy(bytes));
+      if (!this.#lies()) (isClaim(key) ? this.claims : this.objects).set(key, this.#copy(bytes, 1));
     });
   }
 
@@ -49,7 +49,7 @@ export class SimulatedBucket implements ObjectStore {
       const found = this.objects.get(key) ?? this.claims.get(key);
       if (found === undefined) throw new Error("NoSuchKey");
       const start = this.#lies() ? 0 : position;
-      return this.#copy(found.subarray(start, start + bytes));
+      return this.#copy(found.subarray(start, start + bytes), 2);
     });
   }
 
@@ -72,9 +72,10 @@ export class SimulatedBucket implements ObjectStore {
     return this.mode === "lying" && this.#random.chance(0.2);
   }
 
-  #copy(bytes: Uint8Array): Uint8Array {
+  /** Writes and reads garble different bits: no reader can see through a read that undoes the write's damage by chance. */
+  #copy(bytes: Uint8Array, bit: 1 | 2): Uint8Array {
     const copy = new Uint8Array(bytes);
-    if (this.#lies()) copy[this.#random.below(copy.length)] ^= 1;
+    if (this.#lies()) copy[this.#random.below(copy.length)] ^= bit;
     return copy;
   }
 
