@@ -42,6 +42,7 @@ const voters = [4, 5, 6];
 export async function deposed({ tail, elections, later }: History) {
   const { cluster, logId, start, moveTo } = await written([4, 5]);
   await cluster.join();
+  await cluster.eventually("its first heartbeat", () => cluster.node(1).host.reaches(6));
   await moveTo(voters);
   const acknowledged = new Map([[0, "a"]]);
   const write = async (...values: string[]): Promise<void> => {
