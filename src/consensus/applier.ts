@@ -99,9 +99,9 @@ export class Applier {
     return this.#hasPassedOver || isSaved;
   }
 
-  /** From a read error, as retryLater() hears of it, until a load() has ended well. */
-  get hasFailedRead(): boolean {
-    return this.#hasFailedRead;
+  /** A load() is under way, or retryLater() has heard of a read error and none has ended well since. */
+  get isLoading(): boolean {
+    return this.#loading !== null || this.#hasFailedRead;
   }
 
   /** Committed entries, in order. Left alone while the machine is behind them: load() reads them from the journal. So it does

@@ -134,8 +134,8 @@ export class HostedReplica implements Replica, LivenessListener {
     return this.#damage !== null;
   }
 
-  get hasFailedRead(): boolean {
-    return this.#log.feed.hasFailedRead;
+  get isLoading(): boolean {
+    return this.#log.feed.isLoading;
   }
 
   get isHalted(): boolean {

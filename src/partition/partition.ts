@@ -203,7 +203,7 @@ export class Partition {
 
   /** While the disk does not give its state, the start and the last stable offset are lower bounds. Cost: one object. */
   bounds(): PartitionBounds {
-    const { highWatermark, logStart, confirmedTerm, hasFailedRead, appliedIndex } = this.replica;
+    const { highWatermark, logStart, confirmedTerm, isLoading, appliedIndex } = this.replica;
     const bounds = {
       logStartOffset: this.#reader.logStart,
       highWatermark,
@@ -213,7 +213,7 @@ export class Partition {
       markersEnd: Math.min(this.#machine.state.markersEnd, highWatermark) || undefined,
     };
     // The local start would call tiered records deleted.
-    if (hasFailedRead && appliedIndex < logStart.index - 1)
+    if (isLoading && appliedIndex < logStart.index - 1)
       return { ...bounds, logStartOffset: 0, lastStableOffset: 0 };
     const endOffset = tieredEnd(this.manifest);
     if (endOffset === null) return bounds;

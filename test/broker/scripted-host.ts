@@ -22,7 +22,7 @@ class ScriptedReplica implements Replica {
   readonly configuration = { state: soleVoter(1), index: 0, changes: [] };
   readonly damaged = false;
   readonly isHalted = false;
-  readonly hasFailedRead = false;
+  readonly isLoading = false;
   readonly role = { leader: true, term: term(1), leaderId: 1 };
   /** A test makes it false; lead() makes it true again. */
   ready = true;

@@ -67,3 +67,29 @@ test("while the disk fails to read its state, it calls no tiered record deleted"
   failing.mockRestore();
   site.readAll();
 });
+
+test("while a follower's disk is slow to give its state, a fetch there calls no tiered record deleted", () => {
+  using site = new TieredSite(1, 3);
+  site.fill(30);
+  site.untilEvicted();
+  site.run(3_000);
+  const { topicId } = site.broker.topics.named("t")!;
+  // oxlint-disable-next-line typescript/unbound-method -- it is called with its own `this`
+  const { statePart } = Reading.prototype;
+  using _ = spyOn(Reading.prototype, "statePart").mockImplementation(function (
+    this: Reading,
+    log,
+    part,
+  ) {
+    return log.logId.startsWith(topicId)
+      ? new Promise(() => undefined)
+      : statePart.call(this, log, part);
+  });
+  const follower = site.machines.find((one) => one !== site.leader)!;
+  follower.kill();
+  follower.start();
+  site.until("it starts", () => follower.broker !== null);
+  site.run(3_000);
+  // It checks the log start that comes with the answer.
+  expect(site.await(site.read(follower.broker!, 60, { isolation: "uncommitted" }))).toBe(60);
+});
