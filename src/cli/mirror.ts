@@ -1,5 +1,6 @@
 // rivulet mirror: create, list, status, switch, promote, delete.
 
+import { certificatesIn } from "../certificate-chain.ts";
 import { plural } from "../plural.ts";
 import { Client, segment, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
@@ -198,10 +199,15 @@ function endpointOf({
   return {
     urls: urlsOf(url),
     ...(tokenFile !== null && { token: readSecretFile(tokenFile, "the file of the token") }),
-    ...(ca !== null && {
-      ca: ca.startsWith("sha256:") ? ca : readSecretFile(ca, "the file of the authority"),
-    }),
+    ...(ca !== null && { ca: ca.startsWith("sha256:") ? ca : certificatesOf(ca) }),
   };
+}
+
+/** Without the private key that may stand beside them. */
+function certificatesOf(file: string): string {
+  const found = certificatesIn(readSecretFile(file, "the file of the authority"));
+  if (found.length === 0) throw new Failure(`${file} holds no certificate`);
+  return found.join("");
 }
 
 const pathOf = ({ positionals }: Invocation): string => `/v1/mirrors/${segment(positionals[0])}`;

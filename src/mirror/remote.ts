@@ -161,6 +161,8 @@ export function checkEndpoint({ urls, token, ca }: Endpoint): void {
     throw invalid("a token leaves this machine by https only");
   if (ca !== null && (ca.length > 16_384 || !/^(sha256:|-----BEGIN CERTIFICATE-----)/.test(ca)))
     throw invalid("its authority must be sha256:HEX, or at most 16 KB of PEM");
+  // It is stored unsealed.
+  if (ca?.includes("PRIVATE KEY") === true) throw invalid("its authority holds a private key");
 }
 
 const invalid = (what: string) =>

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { pack, unpack } from "msgpackr";
 import { encodeState } from "../../src/cluster/cluster-snapshot.ts";
 import { mirrorTable } from "../../src/mirror/tables.ts";
+import { newAuthority } from "../../src/tls/x509.ts";
 import { runLine } from "../cli/memory-terminal.ts";
 import { startSecureNode, type SecureNode } from "../security/secure-node.ts";
 
@@ -95,6 +96,24 @@ test("a topic is mirrored, switched and promoted back, and no key is shown", asy
   expect(await run(a, "mirror promote dr --accept-loss")).toContain("Took over 1 topic");
   expect(await run(a, "mirror delete dr")).toContain("Deleted");
   for (const { key } of [ofA, ofB]) expect(printed).not.toContain(key.slice(-20));
+}, 60_000);
+
+test("a private key in the authority's file is neither sent nor taken", async () => {
+  await using a = await startSecureNode({ auth: { mode: "off" } });
+  await using b = await startSecureNode({ auth: { mode: "off" } });
+  const { cert, key } = await newAuthority(Date.now());
+  const [file, ca] = [join(scratch, "authority.pem"), `${cert}\n${key}`];
+  const create = `mirror create dr --topics orders --from ${a.url} --from-ca ${file}`;
+  writeFileSync(file, key);
+  expect(await run(b, create)).toContain("holds no certificate");
+  const refused = await b.send(null, "POST /v1/mirrors", {
+    name: "dr",
+    from: { urls: [a.url], ca },
+    pattern: "orders",
+  });
+  expect(await refused.text()).toContain("holds a private key");
+  writeFileSync(file, ca);
+  expect(await run(b, create)).toContain("Mirroring");
 }, 60_000);
 
 test("schemas keep their ids, and only the owner of _schemas registers", async () => {
