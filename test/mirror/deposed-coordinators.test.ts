@@ -26,8 +26,10 @@ async function deposed(name: string) {
   granted(await world.until(a.broker.groups.coordinatorOf("g")));
   granted(await world.until(a.broker.transactions.coordinatorOf("g")));
   const awaitsMarkers = name === transactionsTopic;
+  // Other coordinators lie beyond the cut, and are left out.
+  const question = { topics: "t", awaitsMarkers, takesPart: true };
   const ask = (broker = a.broker) =>
-    clients({ ...partsOf(a), broker, caller: anonymous }, { topics: "t", awaitsMarkers });
+    clients({ ...partsOf(a), broker, caller: anonymous }, question);
   await world.until(ask());
   const topic = a.broker.internals.topics.byName(name)!;
   const votersOf = (key: string) => idsOf(topic.state.assignments[partitionOfKey(topic, key)]);
