@@ -25,7 +25,7 @@ export async function readSource<Table extends ConfigTable>(
   const [records, offsets] = [[] as ConnectRecord[], new Map(before)];
   for await (const batch of source.read(context)) {
     records.push(...batch.records);
-    if (batch.offset) offsets.set(positionKey(batch.partition ?? {}), batch.offset);
+    if (batch.offset) offsets.set(positionKey(batch.partition ?? {}), { ...batch.offset });
     batch.committed?.();
     if (records.length < count) continue;
     over.abort();

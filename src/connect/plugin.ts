@@ -50,6 +50,7 @@ export interface SourceContext<Config> extends ConnectorContext<Config> {
 /** Committed whole, with its offset, or not at all; batches that come during a commit share the next. At most 10,000
  *  records and 8 MiB, for fewer than 100 topics and 1,000 partitions; none is fine, to move the offset. */
 export interface SourceBatch {
+  /** Bytes in them are borrowed until the commit: the next batch needs a buffer of its own. */
   readonly records: readonly ConnectRecord[];
   /** Where to go on behind these records. Left out: as before, so that they may come again. */
   readonly offset?: Position | undefined;

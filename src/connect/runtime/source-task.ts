@@ -160,7 +160,8 @@ export class SourceSession {
     };
     return {
       records,
-      position: offset ? this.#offsets.record(partition, offset) : null,
+      // A copy: it is sent when the source has gone on, which may change its own.
+      position: offset ? this.#offsets.record(partition, { ...offset }) : null,
       committed,
     };
   }

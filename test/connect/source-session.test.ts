@@ -1,0 +1,42 @@
+// The task of a source, in this process.
+
+import { expect, spyOn, test } from "bun:test";
+import { connect } from "../../edge/client/client.ts";
+import { fileSource } from "../../src/connect/connectors/file.ts";
+import type { SourceBatch } from "../../src/connect/plugin.ts";
+import { run } from "../../src/connect/runtime/connector-job.ts";
+import { StoredOffsets } from "../../src/connect/runtime/offsets.ts";
+import { startBroker } from "../../src/testing/index.ts";
+import { systemWorld } from "../../src/world.ts";
+
+/** It has read a second record, and has not yielded it. */
+async function* reusing(): AsyncGenerator<SourceBatch> {
+  const offset = { read: 1 };
+  yield { records: [{ topic: "out", value: "one" }], offset };
+  offset.read = 2;
+  throw new Error("Its server has gone");
+}
+
+test("an offset is committed as it was yielded, though the source goes on changing it", async () => {
+  await using broker = await startBroker();
+  using _ = spyOn(fileSource, "read").mockImplementation(reusing);
+  const client = connect(broker.url);
+  const settings = { name: "s", "connector.class": "file-source", file: "in", topic: "out" };
+  const running = run({
+    client,
+    index: 0,
+    spec: { name: "s", tasks: 1, config: { type: "source", settings, hidden: [] } },
+    folders: { files: null, plugins: null, secrets: null },
+    world: systemWorld,
+    signal: new AbortController().signal,
+    raiseFence: () => client.raiseFence("s"),
+    mayGoOn: async () => true,
+    answer() {},
+    log() {},
+    warn() {},
+    report() {},
+  } as never);
+  expect(await running.catch(String)).toContain("Its server has gone");
+  expect(await broker.read("out")).toHaveLength(1);
+  expect((await new StoredOffsets(client, "s").read()).offsetOf()).toEqual({ read: 1 });
+});
