@@ -84,6 +84,8 @@ export class Supervisor {
     if (!link.broker.controller.leads) {
       [this.#clients, this.#clientsDue] = [null, -Infinity];
       this.#footholds.clear();
+      // Beside old ends, a copy that stands still would seem to move.
+      this.#copies = new Map();
       return everyMs.round;
     }
     this.#problems = [];

@@ -153,3 +153,19 @@ test("a switch does not wait for a marker in a topic that stays", async () => {
   await switchTo(b);
   expect(await committed(b)).toBe(2);
 });
+
+test("a node that leads again begins no switch by what it saw in its last term", async () => {
+  const { sites, world, a, b } = await mirrored();
+  const { controller } = b.broker;
+  Object.defineProperty(controller, "leads", { value: false, configurable: true });
+  await world.run(2_000);
+  sites.lostVerb = "fetch";
+  await world.run(2_000);
+  await write(a, "c");
+  await world.until(b.mirrors.switchOver("m", b.endpoint));
+  Reflect.deleteProperty(controller, "leads");
+  await world.run(10_000);
+  expect(await write(a, "d")).toBe(3);
+  sites.lostVerb = "";
+  await b.cluster.eventually("the takeover", () => b.owner!.other === null);
+});
