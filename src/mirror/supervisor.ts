@@ -36,6 +36,7 @@ const problemsMax = 20;
 const groupProblemsMax = 10;
 /** As JSON: the report is part of one entry. */
 const aheadCharsMax = 256 * 1_024;
+const leftOut = "The source has deleted it, or no longer lets the mirror read it";
 const takeoverLost =
   "No cluster takes writes: this one has lost its takeover, as by a recovery. Promote here once the lag is 0";
 
@@ -60,6 +61,8 @@ export class Supervisor {
   readonly #matches: (name: string) => boolean;
   /** Of this round. */
   #problems: Problem[] = [];
+  /** Of this round too: copies that the source has left out. They pile up, so the report names them last. */
+  #missing: readonly string[] = [];
   /** Where the source's logs ended at a time, until the copies are that far. */
   #goal: { readonly at: number; readonly topics: readonly SourceTopic[] } | null = null;
   /** Of the round before, so the source must have all that they had. */
@@ -88,7 +91,7 @@ export class Supervisor {
       this.#copies = new Map();
       return everyMs.round;
     }
-    this.#problems = [];
+    [this.#problems, this.#missing] = [[], []];
     const wanted = topicsOf(link, link.mirror.name).filter(({ owner }) => owner!.wanted !== null);
     if (wanted.length === 0) this.#footholds.clear();
     for (const topic of wanted)
@@ -116,12 +119,10 @@ export class Supervisor {
     );
     this.#copies = copies;
     const names = new Set(topics.map(({ name }) => name));
-    const missing = topicsOf(link, mirror.name)
+    this.#missing = topicsOf(link, mirror.name)
       .filter((topic) => isMirrored(topic) && !names.has(topic.name))
       .map(({ name }) => name);
-    const detail = "The source has deleted it, or no longer lets the mirror read it";
-    for (const topic of missing) this.#problems.push({ topic, detail });
-    if (await this.#areDeleted(missing)) this.#noteProgress({ at, topics }, copies);
+    if (await this.#areDeleted(this.#missing)) this.#noteProgress({ at, topics }, copies);
     await this.#copyClients(copies);
     const due = [...copies.values()].filter(({ isDue }) => isDue && this.#clients?.isWhole);
     // Whoever sees a topic owned here must also see which groups were left ahead.
@@ -357,6 +358,7 @@ export class Supervisor {
     const ahead = this.#aheadToReport();
     const problems = this.#problems
       .sort((a, b) => (a.topic ?? "").localeCompare(b.topic ?? ""))
+      .concat(this.#missing.map((topic) => ({ topic, detail: leftOut })))
       .slice(0, problemsMax);
     const isNews = JSON.stringify(problems) !== JSON.stringify(before.problems);
     const isDue = this.#completeAt >= (before.completeAt ?? 0) + everyMs.report;

@@ -95,3 +95,17 @@ test("two clusters that mirror each other after a lost takeover say so, and a pr
   expect(await a.read()).toEqual(["0 a", "1 b", "2 c"]);
   expect(b.mirrors.list()[0].problems).toEqual([]);
 });
+
+test("topics that the source has deleted do not crowd other problems out of the status", async () => {
+  const { world, a, b } = await mirrored();
+  const { topics } = a.broker;
+  const names = [...Array.from({ length: 20 }, (_, at) => `t${at}`), "tz"];
+  for (const name of names) granted(await world.until(topics.create({ name, partitions: 1 })));
+  await world.run(3_000);
+  for (const name of names) granted(await world.until(topics.delete(name)));
+  granted(await world.until(topics.create({ name: "tz", partitions: 1 })));
+  await world.run(3_000);
+  const { problems } = b.mirrors.list()[0];
+  expect(problems[0]).toEqual({ topic: "tz", detail: expect.stringContaining("made it anew") });
+  expect(problems[1].detail).toContain("has deleted it");
+});
