@@ -76,6 +76,10 @@ export function withoutIds<H extends Header>(
 export const schemaPath = (id: SchemaId): string =>
   `/schemas/${typeof id === "number" ? "ids" : "guids"}/${id}`;
 
+/** For the id of a record: it counts in the context of that subject, and each context has its own id 1. */
+export const schemaPathIn = (subject: string, id: SchemaId): string =>
+  `${schemaPath(id)}?subject=${encodeURIComponent(subject)}`;
+
 export const subjectPath = (subject: string): string => `/subjects/${encodeURIComponent(subject)}`;
 
 /** null: there is no id in front. */

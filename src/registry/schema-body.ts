@@ -1,6 +1,6 @@
 // A schema as the registry's REST API tells it, for those who ask there: connectors, apps and SQL.
 
-import { schemaPath, subjectPath, type SchemaId } from "../records/schema-id.ts";
+import { schemaPathIn, subjectPath, type SchemaId } from "../records/schema-id.ts";
 import type { Content } from "./content.ts";
 import type { SchemaSource, SchemaType } from "./format.ts";
 import { contextOf, qualify } from "./subject-names.ts";
@@ -45,12 +45,14 @@ export function unlessAbsent(error: unknown): undefined {
   throw error;
 }
 
-/** What fetches the schemas that records name. undefined: the id or a reference is unknown, which spoils those records alone. */
-export function sourceFetcher(): (id: SchemaId, ask: Ask) => Promise<SchemaSource | undefined> {
+/** What fetches the schemas that a subject's records name. undefined: the id or a reference is unknown, which spoils those records alone. */
+export function sourceFetcher(
+  subject: string,
+): (id: SchemaId, ask: Ask) => Promise<SchemaSource | undefined> {
   // Each text once: any number of small schemas may refer to the same megabytes.
   const texts = new Map<string, string>();
   const fetched = async (id: SchemaId, ask: Ask) => {
-    const source = await fetchSource((await ask(schemaPath(id))) as SchemaBody, ask);
+    const source = await fetchSource((await ask(schemaPathIn(subject, id))) as SchemaBody, ask);
     const references = source.references.map(({ name, text }) => {
       if (!texts.has(text)) texts.set(text, text);
       return { name, text: texts.get(text)! };

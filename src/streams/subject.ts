@@ -19,7 +19,7 @@ export interface SubjectOptions {
 
 /** `T` is the caller's word; `rivulet schema types` writes it. Under `drive()` records are plain JSON. */
 export function subject<T = unknown>(name: string, { version }: SubjectOptions = {}): Serde<T> {
-  const readers = new Readers();
+  const readers = new Readers(name);
   let writer: (Registered & { readonly id: number }) | undefined;
   let standIn: Serde<T> | undefined;
   return {
@@ -64,7 +64,11 @@ const heldMax = 16;
 class Readers {
   readonly #known = new Map<SchemaId, { make(): Codec; made: WeakRef<Registered> }>();
   readonly #held: Registered[] = [];
-  readonly #fetch = sourceFetcher();
+  readonly #fetch: ReturnType<typeof sourceFetcher>;
+
+  constructor(subjectName: string) {
+    this.#fetch = sourceFetcher(subjectName);
+  }
 
   /** An unknown id is not kept: it may be given later. */
   async learn(id: SchemaId, registry: Registry): Promise<void> {

@@ -1,12 +1,16 @@
 import { heapStats } from "bun:jsc";
 import { expect, test } from "bun:test";
 import { connect } from "../../edge/client/client.ts";
+import { converterOf } from "../../src/connect/converters/converter.ts";
 import { fetchSource } from "../../src/registry/schema-body.ts";
 import { MemoryRegistry } from "../../src/sql/memory-registry.ts";
+import { RecordCodec } from "../../src/sql/plan/records.ts";
 import { fetchSchema, register, SchemaCache } from "../../src/sql/plan/schemas.ts";
 import { registryOf } from "../../src/streams/runtime/registry-calls.ts";
 import { subject as serdeOf } from "../../src/streams/subject.ts";
 import { startBroker } from "../../src/testing/index.ts";
+import { columnsOf } from "../sql/expressions.ts";
+import { registryAt } from "./client.ts";
 
 const to = (name: string) => [{ name, subject: name, version: 1 }];
 const record = (name: string, type: string) =>
@@ -45,6 +49,45 @@ test.each(["", ":.eu:"])("a reference in context '%s' follows no alias", async (
   expect(found?.source.references).toEqual([{ name: "Inner", text }]);
 });
 
+/** The id 1 is a string's in the default context, and a long's in that of the topic eu. */
+async function twoContexts() {
+  const broker = await startBroker();
+  const ask = registryAt(`${broker.url}/compat/registry`);
+  await ask("POST /subjects/us-value/versions", { schema: record("R", "string") });
+  await ask("POST /subjects/:.eu:orders/versions", { schema: record("R", "long") });
+  await ask("PUT /config/eu-value", { alias: ":.eu:orders" });
+  return broker;
+}
+
+/** The empty string, or the long 0. */
+const zero = Uint8Array.of(0, 0, 0, 0, 1, 0);
+
+test("an app reads an id in the context of its subject", async () => {
+  await using broker = await twoContexts();
+  const serde = serdeOf(":.eu:orders");
+  const registry = registryOf(connect(broker.url), new AbortController().signal);
+  await serde.schemas!.prepareToRead([zero], registry);
+  expect(serde.decode(zero)).toEqual({ f: 0 });
+});
+
+test("a sink reads an id in the context of each topic's subject", async () => {
+  await using broker = await twoContexts();
+  const registry = (path: string) => fetch(`${broker.url}/compat/registry${path}`);
+  const converter = await converterOf("value", { "value.converter": "avro" }, { registry });
+  expect((await converter.decode("us", zero)).value).toEqual({ f: "" });
+  expect((await converter.decode("eu", zero)).value).toEqual({ f: 0 });
+});
+
+test("SQL reads an id in the context of its topic's subject", async () => {
+  await using broker = await twoContexts();
+  const registry = registryOf(connect(broker.url), new AbortController().signal);
+  const topic = { name: "eu", keyFormat: { name: "NONE" }, valueFormat: { name: "AVRO" } };
+  const codec = new RecordCodec({ keys: [], values: columnsOf("F BIGINT"), topic } as never);
+  const read = { key: null, value: zero, headers: [] };
+  await codec.prepareToRead([read], registry);
+  expect(String(codec.decode(read).value)).toBe("0");
+});
+
 test("fetchSource() follows a cycle once", async () => {
   const registry = new MemoryRegistry();
   registry.add("a", { schema: "A", references: to("b") });
@@ -59,7 +102,7 @@ test("fetchSource() follows a cycle once", async () => {
 
 function inMemory() {
   const registry = new MemoryRegistry();
-  return { registry, ask: (path: string) => registry.call(path), cache: new SchemaCache() };
+  return { registry, ask: (path: string) => registry.call(path), cache: new SchemaCache("a") };
 }
 
 function heldBytes(): number {

@@ -8,7 +8,7 @@
 import { bytesOf } from "../../bytes/unicode.ts";
 import {
   frame,
-  schemaPath,
+  schemaPathIn,
   splitId,
   subjectPath,
   withIdInFront,
@@ -92,7 +92,7 @@ export function registryConverter(format: Format, options: Options): Converter {
     (settings["use.latest.version"] || settings["use.schema.id"] >= 0);
   const printed = oncePerSchema((schema) => format.print(schema));
   const writers = new SizedCache<string, SizedCache<string, Registered>>(cachedMax);
-  const readers = new SizedCache<SchemaId, (payload: Uint8Array) => Typed>(cachedMax);
+  const readers = new SizedCache<string, (payload: Uint8Array) => Typed>(cachedMax);
   return {
     encode(topic, given, value) {
       if (value === null || value === undefined) return null;
@@ -107,15 +107,18 @@ export function registryConverter(format: Format, options: Options): Converter {
       const found = isFixed ? schemas.fixed(subject) : schemas.register(subject, text);
       return found.then((made) => framed(bySubject.keep(subject, made, made.chars), json));
     },
-    decode(_topic, wire, headers = []) {
+    decode(topic, wire, headers = []) {
       if (wire === null) return { value: null };
       const found = splitId(bytesOf(withIdInFront(options.side, wire, headers)!));
       if (found === null)
         throw new Mismatch("does not begin with a schema's id. Name the converter that wrote it");
       const { id, payload } = found;
-      const known = readers.get(id);
+      const key = `${id} ${topic}`;
+      const known = readers.get(key);
       if (known !== undefined) return known(payload);
-      return schemas.reader(id).then(({ read, chars }) => readers.keep(id, read, chars)(payload));
+      return schemas
+        .reader(`${topic}-${options.side}`, id)
+        .then(({ read, chars }) => readers.keep(key, read, chars)(payload));
     },
   };
 }
@@ -159,14 +162,14 @@ class RegistrySchemas {
   async fixed(subject: string): Promise<Registered> {
     const id = this.#options.settings["use.schema.id"];
     const stored = await this.#ask(
-      id < 0 ? `${subjectPath(subject)}/versions/latest` : schemaPath(id),
+      id < 0 ? `${subjectPath(subject)}/versions/latest` : schemaPathIn(subject, id),
     );
     const source = await this.#sourceOf(stored);
     return { id: id < 0 ? stored.id : id, codec: this.#codecOf(source), chars: charsOf(source) };
   }
 
-  async reader(id: SchemaId) {
-    const source = await this.#sourceOf(await this.#ask(schemaPath(id)));
+  async reader(subject: string, id: SchemaId) {
+    const source = await this.#sourceOf(await this.#ask(schemaPathIn(subject, id)));
     const codec = this.#codecOf(source);
     const read = this.#format.readerOf(source);
     return { read: (payload: Uint8Array) => read(decoded(codec, payload)), chars: charsOf(source) };

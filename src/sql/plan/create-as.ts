@@ -177,6 +177,9 @@ async function stored(
     KEY: keyFallback(source, { statement, given, inherited: model.keyFormat }, context),
     VALUE: model.valueFormat,
   };
+  const name =
+    given.KAFKA_TOPIC ??
+    (setting(context.settings, "ksql.output.topic.name.prefix") ?? "") + source.name;
   const formats = {} as Record<Part, RecordFormat>;
   const byId: Partial<Record<Part, SchemaUse>> = {};
   for (const part of parts) {
@@ -185,12 +188,12 @@ async function stored(
     const format = part === "KEY" ? said : withDefaultWrapping(said, columns, context);
     const id = given[`${part}_SCHEMA_ID`];
     if (id !== undefined)
-      checkFit(columns, (byId[part] = await schemaById(part, { format, id }, context)));
+      checkFit(
+        columns,
+        (byId[part] = await schemaById(part, { format, id, topic: name }, context)),
+      );
     formats[part] = byId[part]?.format ?? format;
   }
-  const name =
-    given.KAFKA_TOPIC ??
-    (setting(context.settings, "ksql.output.topic.name.prefix") ?? "") + source.name;
   const sink: Stored = {
     ...source,
     topic: { name, keyFormat: formats.KEY, valueFormat: formats.VALUE, ...timestampOf(given) },

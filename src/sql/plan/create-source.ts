@@ -117,7 +117,7 @@ async function partOf(
   if (id !== undefined) {
     if (columns.length > 0)
       fail("invalid_property", `Give ${part.toLowerCase()} columns or ${part}_SCHEMA_ID, not both`);
-    const byId = await schemaById(part, { format, id }, context);
+    const byId = await schemaById(part, { format, id, topic }, context);
     return { ...byId, byId, isKnown: false };
   }
   if (!formatTraits[format.name].infers) return { format, columns, isKnown: true };

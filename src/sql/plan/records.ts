@@ -12,7 +12,7 @@ import { timestampParser } from "../time-reader.ts";
 import type { Row, Value } from "../types.ts";
 import type { Wiring } from "./flows.ts";
 import { setting } from "./properties.ts";
-import { SchemaCache } from "./schemas.ts";
+import { SchemaCache, subjectOf } from "./schemas.ts";
 import { parts, schemasOf, specOf, type Part, type Stored } from "./storage.ts";
 
 /** A record as the columns of its source. */
@@ -27,13 +27,15 @@ type Encoded = Pick<InputRecord, "key" | "value" | "headers">;
 /** Reads and writes the records of one source. Both throw SqlError, and need their `prepare` first. */
 export class RecordCodec {
   readonly #source: Stored;
-  readonly #schemas = { KEY: new SchemaCache(), VALUE: new SchemaCache() };
+  readonly #schemas: Record<Part, SchemaCache>;
   readonly #registeredParts: readonly Part[];
   readonly #key: ReturnType<typeof createFormat>;
   readonly #value: ReturnType<typeof createFormat>;
 
   constructor(source: Stored) {
     this.#source = source;
+    const cacheOf = (part: Part) => new SchemaCache(subjectOf(source.topic.name, part));
+    this.#schemas = { KEY: cacheOf("KEY"), VALUE: cacheOf("VALUE") };
     this.#registeredParts = parts.filter((part) => formatTraits[specOf(source, part).name].infers);
     this.#key = createFormat(specOf(source, "KEY"), this.#schemas.KEY);
     this.#value = createFormat(specOf(source, "VALUE"), this.#schemas.VALUE);

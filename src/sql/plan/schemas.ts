@@ -63,8 +63,12 @@ export async function fetchSchema(
 export class SchemaCache {
   /** None is forgotten: records of earlier pages may still wait in other partitions' queues. */
   readonly #sources = new Map<SchemaId, SchemaSource>();
-  readonly #fetch = sourceFetcher();
+  readonly #fetch: ReturnType<typeof sourceFetcher>;
   #writtenId: number | undefined;
+
+  constructor(subject: string) {
+    this.#fetch = sourceFetcher(subject);
+  }
 
   readonly sourceOf = (id: SchemaId): SchemaSource | undefined => this.#sources.get(id);
 

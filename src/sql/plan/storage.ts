@@ -2,7 +2,7 @@
 
 import { topicNameFault } from "../../legal-topic-name.ts";
 import { plural } from "../../plural.ts";
-import { schemaPath, subjectPath } from "../../records/schema-id.ts";
+import { schemaPathIn, subjectPath } from "../../records/schema-id.ts";
 import {
   caseHint,
   columnsOf,
@@ -108,7 +108,7 @@ export interface SchemaUse {
 /** What KEY_SCHEMA_ID or VALUE_SCHEMA_ID asks for. Its names keep their case. */
 export async function schemaById(
   part: Part,
-  { format, id }: { format: RecordFormat; id: number },
+  { format, id, topic }: { format: RecordFormat; id: number; topic: string },
   { registry }: Planning,
 ): Promise<SchemaUse> {
   if (!formatTraits[format.name].infers)
@@ -117,7 +117,7 @@ export async function schemaById(
       `${part}_SCHEMA_ID needs a format with schemas in the registry, found ${format.name}`,
     );
   const schema =
-    (await fetchSchema(registry, schemaPath(id))) ??
+    (await fetchSchema(registry, schemaPathIn(subjectOf(topic, part), id))) ??
     fail("invalid_property", `${part}_SCHEMA_ID: the registry has no schema ${id}`);
   const columns = inferColumns(schema.source, {
     ...format,
