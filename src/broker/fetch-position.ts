@@ -4,6 +4,7 @@
 
 import { refuse, type Refusal } from "../errors.ts";
 import { emptyBounds, readEnd, type Freshness, type PartitionBounds } from "../partition/append.ts";
+import { isLoaded } from "../partition/committed-reader.ts";
 import { outOfRange, type FetchedBatches } from "../partition/reader.ts";
 import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../records/batch-layout.ts";
 import type { FetchedPartition, FetchPosition, FetchRequest } from "./broker.ts";
@@ -65,7 +66,12 @@ export class Position {
   /** Asked anew for each read: meanwhile an empty replica may have come here, or the neighbour may be another one. */
   get consistency(): FetchRequest["consistency"] {
     const { homeEndMin, log } = this;
-    return homeEndMin !== null && log!.has(homeEndMin) ? "local" : this.#request.consistency;
+    const { consistency, isolation } = this.#request;
+    if (homeEndMin === null || !log!.has(homeEndMin)) return consistency;
+    // A damaged replica may not follow, and a wait at its end would hear of nothing.
+    const isStuck =
+      log!.here?.replica.damaged === true && readEnd(log!.bounds("local"), isolation) <= this.#next;
+    return isStuck ? consistency : "local";
   }
 
   get #freshness(): Freshness {
@@ -170,8 +176,8 @@ export class Position {
       this.asked = readEnd(bounds, this.#request.isolation) === this.#next;
       const { logStartOffset, highWatermark } = bounds;
       const isWithin = this.#next >= logStartOffset && this.#next <= highWatermark;
-      // A damaged replica may not follow, and a wait would hear of nothing.
-      if (isWithin && log.here?.replica.damaged === false && log.has(highWatermark))
+      // A local read would wait for the replica's state, which a bad disk may never give.
+      if (isWithin && log.here !== null && isLoaded(log.here.replica) && log.has(highWatermark))
         this.homeEndMin = highWatermark;
     }
   }

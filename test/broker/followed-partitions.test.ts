@@ -2,6 +2,7 @@
 
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import type { FetchRequest } from "../../src/broker/broker.ts";
+import { storageFault } from "../../src/journal/disk.ts";
 import { valuesOf } from "./batches.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
@@ -55,4 +56,30 @@ test("a record and a deletion count before the replica has them", async () => {
   must(await cluster.until(cluster.broker(1).records.deleteRecords("t", 0, 1)));
   must(await cluster.until(cluster.append(1, "t", ["b"], { partition: 2 })));
   expect(await cluster.until(fetch(0))).toEqual(["offset_out_of_range", ["a"], ["a", "b"]]);
+});
+
+test.each([
+  ["fails", () => Promise.reject(storageFault("read", new Error("EIO")))],
+  ["hangs", () => new Promise<never>(() => undefined)],
+])("the leader serves what a replica cannot load because its disk %s", async (_, read) => {
+  const { cluster, fetch } = await followed(3);
+  const node = cluster.node(2);
+  node.crash();
+  await cluster.until(node.start());
+  spyOn(node.journal, "read").mockImplementation(read);
+  expect(await cluster.until(fetch(0), 5_000)).toEqual([["a"], ["a"], ["a"]]);
+});
+
+test("a read that waits hears of the leader's next record when the replica is damaged meanwhile", async () => {
+  const { cluster, fetch } = await followed(3);
+  const node = cluster.node(2);
+  const logId = `${node.broker.topics.named("t")!.topicId}/0`;
+  const leader = cluster.node(1).host.replica(logId)!;
+  spyOn(leader, "changeMembers").mockReturnValue(new Promise(() => undefined));
+  const fetching = fetch(1, { maxWaitMs: 30_000 });
+  await cluster.world.run(1_000);
+  await cluster.until(node.loseVote(logId));
+  node.host.replica(logId)!.lookForDamage();
+  must(await cluster.until(cluster.append(1, "t", ["b"])));
+  expect(await cluster.until(fetching, 1_000)).toEqual([["b"], [], []]);
 });
