@@ -368,8 +368,10 @@ export class PartitionLog {
 
   /** Of the replica that a local read uses; null: there is none that has so much. */
   #boundsAtHome(endMin: number): PartitionBounds | null | Promise<Bounds | null> {
-    const { here } = this;
-    if (here !== null) return this.has(endMin) ? here.leaderBounds() : null;
+    const own = this.has(endMin) ? this.here?.leaderBounds() : null;
+    // Its state may turn out damaged.
+    if (own instanceof Promise) return own.then((late) => (this.has(endMin) ? late : null));
+    if (this.here !== null) return own ?? null;
     const asking = this.neighbour?.ask(verbs.bounds, { consistency: "local" });
     return Promise.resolve(asking).then((near) =>
       near?.ok === true && near.bounds.highWatermark >= endMin ? near.bounds : null,

@@ -454,11 +454,12 @@ export class Partition {
     return request;
   }
 
-  /** Refuses where the next read of the disk may succeed. Without its state it would call tiered records deleted, and tell
-   *  committed readers an end that is too early. For damage, which lasts, see lacksLogStart. */
+  /** Refuses where the next read of the disk may succeed, or other replicas know better. Without its state it would call tiered
+   *  records deleted, and tell committed readers an end that is too early. */
   async #load(): Promise<Refusal | null> {
     const fault = await this.replica.load();
-    return fault?.code === "storage_failed" ? refusalOf(fault) : null;
+    if (fault === null) return null;
+    return fault.code === "storage_failed" || this.lacksLogStart ? refusalOf(fault) : null;
   }
 
   async #behindBarrier<T>(

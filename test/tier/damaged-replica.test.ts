@@ -3,50 +3,64 @@
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { storageFault } from "../../src/journal/disk.ts";
 import { Reading } from "../../src/journal/reading.ts";
+import type { Machine } from "../simulation/controller/machine.ts";
 import { place, TieredSite } from "./tiered-site.ts";
 
 setDefaultTimeout(120_000);
 
-test("it calls no tiered record deleted, at its own node or at its neighbour", () => {
-  using site = new TieredSite(1, 4);
+/** Its records are in the tier alone. */
+function evicted(nodes: number): TieredSite {
+  const site = new TieredSite(1, nodes);
   site.fill(30);
   site.untilEvicted();
   site.run(3_000);
+  return site;
+}
+
+/** Each read of the partition's state waits for `before`. */
+function beforeStateReads(site: TieredSite, before: () => Promise<void>) {
+  const { topicId } = site.broker.topics.named("t")!;
+  // oxlint-disable-next-line typescript/unbound-method -- it is called with its own `this`
+  const { statePart } = Reading.prototype;
+  return spyOn(Reading.prototype, "statePart").mockImplementation(async function (
+    this: Reading,
+    log,
+    part,
+  ) {
+    if (log.logId.startsWith(topicId)) await before();
+    return await statePart.call(this, log, part);
+  });
+}
+
+/** At each level of consistency: a read of offset 0, and two searches for it. */
+function askFirst(site: TieredSite, machines: readonly Machine[]) {
+  const firsts = (["earliest", { timestamp: 0 }] as const).map((at) => ({ ...place, at }));
+  return machines.flatMap(({ broker }) =>
+    (["local", "leader", "linearizable"] as const).map((consistency) =>
+      Promise.all([
+        site.read(broker!, 0, { consistency }).catch(String),
+        broker!.records.listOffsets(firsts, { consistency }),
+      ]),
+    ),
+  );
+}
+
+test("it calls no tiered record deleted, at its own node or at its neighbour", () => {
+  using site = evicted(4);
   const [damaged, , , neighbour] = site.machines;
   damaged.kill();
   expect(damaged.store.flipStates()).toBe(true);
   site.restartAll();
-  const firsts = (["earliest", { timestamp: 0 }] as const).map((at) => ({ ...place, at }));
-  const asking = [damaged.broker!, neighbour.broker!].flatMap((broker) =>
-    (["local", "leader", "linearizable"] as const).map((consistency) =>
-      Promise.all([
-        site.read(broker, 0, { consistency }).catch(String),
-        broker.records.listOffsets(firsts, { consistency }),
-      ]),
-    ),
-  );
+  const asking = askFirst(site, [damaged, neighbour]);
   expect(site.await(Promise.all(asking))).toMatchObject(
     asking.map(() => [expect.any(Number), [{ offset: 0 }, { offset: 0 }]]),
   );
 });
 
 test("while the disk fails to read its state, it calls no tiered record deleted", () => {
-  using site = new TieredSite(1, 1);
-  site.fill(30);
-  site.untilEvicted();
-  site.run(3_000);
-  const { topicId } = site.broker.topics.named("t")!;
+  using site = evicted(1);
   const cause = Object.assign(new Error("i/o error"), { code: "EIO" });
-  // oxlint-disable-next-line typescript/unbound-method -- it is called with its own `this`
-  const { statePart } = Reading.prototype;
-  using failing = spyOn(Reading.prototype, "statePart").mockImplementation(async function (
-    this: Reading,
-    log,
-    part,
-  ) {
-    if (log.logId.startsWith(topicId)) throw storageFault("read", cause, "none");
-    return await statePart.call(this, log, part);
-  });
+  using failing = beforeStateReads(site, () => Promise.reject(storageFault("read", cause, "none")));
   site.restartAll();
   const { records } = site.broker;
   const asking = [
@@ -69,22 +83,8 @@ test("while the disk fails to read its state, it calls no tiered record deleted"
 });
 
 test("while a follower's disk is slow to give its state, a fetch there calls no tiered record deleted", () => {
-  using site = new TieredSite(1, 3);
-  site.fill(30);
-  site.untilEvicted();
-  site.run(3_000);
-  const { topicId } = site.broker.topics.named("t")!;
-  // oxlint-disable-next-line typescript/unbound-method -- it is called with its own `this`
-  const { statePart } = Reading.prototype;
-  using _ = spyOn(Reading.prototype, "statePart").mockImplementation(function (
-    this: Reading,
-    log,
-    part,
-  ) {
-    return log.logId.startsWith(topicId)
-      ? new Promise(() => undefined)
-      : statePart.call(this, log, part);
-  });
+  using site = evicted(3);
+  using _ = beforeStateReads(site, () => new Promise(() => undefined));
   const follower = site.machines.find((one) => one !== site.leader)!;
   follower.kill();
   follower.start();
@@ -92,4 +92,22 @@ test("while a follower's disk is slow to give its state, a fetch there calls no 
   site.run(3_000);
   // It checks the log start that comes with the answer.
   expect(site.await(site.read(follower.broker!, 60, { isolation: "uncommitted" }))).toBe(60);
+});
+
+test("who waits for a state that turns out damaged is served by the leader", () => {
+  using site = evicted(4);
+  const [damaged, , , neighbour] = site.machines;
+  damaged.kill();
+  expect(damaged.store.flipStates()).toBe(true);
+  const slowDisk = Promise.withResolvers<void>();
+  using _ = beforeStateReads(site, () => slowDisk.promise);
+  damaged.start();
+  site.until("it starts", () => damaged.broker !== null);
+  site.run(3_000);
+  const asking = askFirst(site, [damaged, neighbour]);
+  site.run(500);
+  slowDisk.resolve();
+  expect(site.await(Promise.all(asking))).toMatchObject(
+    asking.map(() => [expect.any(Number), [{ offset: 0 }, { offset: 0 }]]),
+  );
 });
