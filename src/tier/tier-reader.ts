@@ -39,6 +39,7 @@ type Failed = (fault: Fault, logId: string, object: TierObject) => Fault;
 /** What one request brings. */
 interface Piece {
   readonly key: string;
+  readonly lane: Lane;
   readonly logId: string;
   readonly object: TierObject;
   /** Left out: the index. */
@@ -46,10 +47,12 @@ interface Piece {
 }
 
 /** Each bucket has its own, or one that is silent would keep the others waiting. */
-interface Lane {
-  readonly requests: Semaphore;
-  readonly probes: Semaphore;
-  readonly hangs: BucketHangs;
+class Lane {
+  readonly requests = new Semaphore(requestsMax);
+  readonly probes = new Semaphore(probesMax);
+  readonly hangs = new BucketHangs();
+  /** Requests under way or in line, by key. */
+  readonly pending = new Map<string, Promise<Uint8Array>>();
 }
 
 export class TierReader {
@@ -58,7 +61,6 @@ export class TierReader {
   readonly #failed: Failed;
   /** By region. */
   readonly #lanes = new Map<string, Lane>();
-  readonly #pending = new Map<string, Promise<Uint8Array>>();
   readonly #cache = new SizedCache<string, Uint8Array>({ count: Infinity, size: cacheBytesMax });
 
   constructor(world: World, buckets: Buckets, failed: Failed) {
@@ -78,16 +80,18 @@ export class TierReader {
     for (const object of objects) {
       if (!fits(object)) continue;
       if (isLost(object)) throw lostRecords(logId, object);
-      const index = await this.#read({ logId, object, key: object.name });
+      const lane = this.#lanes.get(object.region) ?? new Lane();
+      this.#lanes.set(object.region, lane);
+      const index = await this.#read({ lane, logId, object, key: object.name });
       const blocks = decodeIndex(index);
       const at = blocks.findIndex(fits);
       if (at < 0) continue;
       const read = (block: IndexedBlock) =>
-        this.#read({ logId, object, block, key: `${object.name}@${block.position}` });
+        this.#read({ lane, logId, object, block, key: `${object.name}@${block.position}` });
       const reading = read(blocks[at]);
       const isSequential = blocks[at - 1]?.nextOffset === least.offset;
       // Who asks for the next block meets its failure again.
-      if (isSequential && at + 1 < blocks.length && this.#pending.size < requestsMax)
+      if (isSequential && at + 1 < blocks.length && lane.pending.size < requestsMax)
         read(blocks[at + 1]).catch(() => undefined);
       return { batches: await reading, nextOffset: blocks[at].nextOffset };
     }
@@ -95,10 +99,10 @@ export class TierReader {
   }
 
   async #read(piece: Piece): Promise<Uint8Array> {
-    const { key, logId, object } = piece;
+    const { key, lane, logId, object } = piece;
     const cached = this.#cache.get(key);
     if (cached !== undefined) return cached;
-    const isShunned = () => this.#laneOf(piece).hangs.shuns(key, this.#world.monotonic());
+    const isShunned = () => lane.hangs.shuns(key, this.#world.monotonic());
     if (isShunned()) {
       this.#probe(piece);
       throw noAnswer();
@@ -115,7 +119,7 @@ export class TierReader {
   /** Into the cache, for the reader's next try. */
   #probe(piece: Piece): void {
     const { key } = piece;
-    const { probes, hangs } = this.#laneOf(piece);
+    const { probes, hangs } = piece.lane;
     if (hangs.probed.has(key) || hangs.probed.size >= piecesMax) return;
     hangs.probed.add(key);
     void probes
@@ -126,22 +130,19 @@ export class TierReader {
       .finally(() => hangs.probed.delete(key));
   }
 
-  #load(piece: Piece, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
-    const { key } = piece;
-    const { requests } = this.#laneOf(piece);
+  #load({ key, lane }: Piece, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
+    const { requests, pending } = lane;
     const loading =
-      this.#pending.get(key) ??
+      pending.get(key) ??
       requests
         .run(read)
         .then((bytes) => this.#cache.keep(key, bytes, bytes.length + overheadBytes))
-        .finally(() => this.#pending.delete(key));
-    this.#pending.set(key, loading);
+        .finally(() => pending.delete(key));
+    pending.set(key, loading);
     return loading;
   }
 
-  async #request(piece: Piece): Promise<Uint8Array> {
-    const { key, logId, object, block } = piece;
-    const { hangs } = this.#laneOf(piece);
+  async #request({ key, lane: { hangs }, logId, object, block }: Piece): Promise<Uint8Array> {
     const began = this.#world.monotonic();
     try {
       const bytes = await (block === undefined
@@ -154,16 +155,6 @@ export class TierReader {
       if (now - began >= hangMs) hangs.hung(key, now);
       throw error instanceof Fault ? this.#failed(error, logId, object) : error;
     }
-  }
-
-  #laneOf({ object: { region } }: Piece): Lane {
-    const lane = this.#lanes.get(region) ?? {
-      requests: new Semaphore(requestsMax),
-      probes: new Semaphore(probesMax),
-      hangs: new BucketHangs(),
-    };
-    this.#lanes.set(region, lane);
-    return lane;
   }
 }
 

@@ -201,3 +201,25 @@ test("the line of probes has an end", async () => {
   await world.run(100_000);
   expect(index).toHaveBeenCalledTimes(2 + 10_000);
 });
+
+test("who reads on has the next block fetched ahead, however much waits for another bucket", async () => {
+  const blocks = [1, 2, 3].map((n) => ({
+    position: n,
+    bytes: 1,
+    nextOffset: n,
+    maxTimestamp: 1,
+    sum: 0,
+  }));
+  const block = mock(() => Promise.resolve(new Uint8Array(1)));
+  const index = (_: string, { region }: TierObject) =>
+    region === "eu" ? new Promise(() => undefined) : Promise.resolve(encodeIndex(blocks));
+  const buckets = { index, block } as unknown as Buckets;
+  const reader = new TierReader(new StillWorld(), buckets, (fault) => fault);
+  const read = (name: string, region: string) => {
+    const objects = [{ name, region, nextOffset: 3, maxTimestamp: 1 }];
+    return reader.block("t/0", { objects } as unknown as Manifest, { offset: 1, timestamp: 0 });
+  };
+  for (let n = 0; n < 16; n++) void read(String(n), "eu");
+  await read("x", "us");
+  expect(block).toHaveBeenCalledTimes(2);
+});
