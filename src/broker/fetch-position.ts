@@ -33,7 +33,7 @@ export class Position {
   /** Its last read has left some of what there was then. Unlike `behind`, no later write makes it true. */
   isCut = false;
   skipsOffline: boolean;
-  /** The replica of this region is read while it reaches this offset; null: never, unless the request says so. */
+  /** The replica here, or this region's, is read while it reaches this offset; null: never, unless the request says so. */
   homeEndMin: number | null = null;
   /** The end that the reader has seen before; -1: none. */
   readonly seen: number;
@@ -143,11 +143,10 @@ export class Position {
     const { consistency } = this.#request;
     const { offset } = this.#asked;
     const wanted = { consistency, skipsOffline: this.skipsOffline, endMin: this.seen };
-    const bounds = this.#offline("leader") ?? (await log.currentBounds(wanted));
-    if ("ok" in bounds) this.refusal ??= bounds;
-    else if (offset < bounds.logStartOffset) this.refusal = outOfRange(offset, bounds);
+    const bounds = this.#note(this.#offline("leader") ?? (await log.currentBounds(wanted)));
+    if (bounds === null) return;
+    if (offset < bounds.logStartOffset) this.refusal = outOfRange(offset, bounds);
     else {
-      this.#told = latest(bounds, this.#told);
       const isReached = await log.reaches(bounds.highWatermark, regions.commitWaitMs(log));
       this.homeEndMin = isReached ? bounds.highWatermark : null;
     }
@@ -156,30 +155,22 @@ export class Position {
   /** Instead of a read. */
   async learnBounds(): Promise<void> {
     const log = this.log!;
-    const bounds =
-      this.refusal ??
-      this.#offline() ??
-      (await log.admits(this.#request.where)) ??
-      (await log.currentBounds(this.#freshness, this.#request.isolation));
-    if ("ok" in bounds) this.refusal = bounds;
-    else this.#told = latest(bounds, this.#told);
+    const refusal = this.refusal ?? this.#offline() ?? (await log.admits(this.#request.where));
+    this.#note(refusal ?? (await log.currentBounds(this.#freshness, this.#request.isolation)));
   }
 
   /** Positions are read one after another, and each read that asks another node is a trip. After this, one that is at its end is
    *  not read, and one whose replica here has all of the log is read without a trip. */
   async askEnd(): Promise<void> {
     const log = this.log!;
-    const bounds = this.#offline() ?? (await log.currentBounds(this.#freshness));
-    if ("ok" in bounds) this.refusal = bounds;
-    else {
-      this.#told = latest(bounds, this.#told);
-      this.asked = readEnd(bounds, this.#request.isolation) === this.#next;
-      const { logStartOffset, highWatermark } = bounds;
-      const isWithin = this.#next >= logStartOffset && this.#next <= highWatermark;
-      // A local read would wait for the replica's state, which a bad disk may never give.
-      if (isWithin && log.here !== null && isLoaded(log.here.replica) && log.has(highWatermark))
-        this.homeEndMin = highWatermark;
-    }
+    const bounds = this.#note(this.#offline() ?? (await log.currentBounds(this.#freshness)));
+    if (bounds === null) return;
+    this.asked = readEnd(bounds, this.#request.isolation) === this.#next;
+    const { logStartOffset, highWatermark } = bounds;
+    const isWithin = this.#next >= logStartOffset && this.#next <= highWatermark;
+    // A local read would wait for the replica's state, which a bad disk may never give.
+    if (isWithin && log.here !== null && isLoaded(log.here.replica) && log.has(highWatermark))
+      this.homeEndMin = highWatermark;
   }
 
   /** Reads on; the bytes that were added, at once when the log is open and its cache has them. */
@@ -235,6 +226,13 @@ export class Position {
   release(): void {
     while (this.#reads.length > 0) this.#reads.pop()!.release();
     if (this.#batches.length > 0) this.#batches = [];
+  }
+
+  /** Keeps the answer to a question for the bounds; null: it is a refusal. */
+  #note(told: PartitionBounds | Refusal): PartitionBounds | null {
+    if ("ok" in told) this.refusal ??= told;
+    else this.#told = latest(told, this.#told);
+    return "ok" in told ? null : told;
   }
 
   #read(log: PartitionLog, room: number, budget: Budget): Read | Promise<Read> {
