@@ -6,6 +6,8 @@ import { connect } from "node:net";
 import { onNode } from "../../src/sockets/listen.ts";
 import { nextTurn, systemWorld } from "../../src/world.ts";
 
+// Deno sets its signals up at their first use, and panics if no descriptor is left then. A node listens from its start.
+process.on("SIGTERM", () => process.exit(1));
 const listen = await onNode({ hostname: "127.0.0.1", port: 0, allowHalfOpen: false });
 const { port } = listen({ open: () => process.exit(0), closed: () => undefined });
 const held: number[] = [];
