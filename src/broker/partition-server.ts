@@ -120,8 +120,8 @@ export class PartitionServer {
     const partition = await this.#addressed(head);
     if ("ok" in partition) return { head: partition };
     // After a pause it may have been deposed long ago, and a node without a replica tells its answer's age as 0.
-    const { marks } = this.#parts.logs.regions;
-    if (reads.has(verb) && !isForAnyReplica(head) && !marks.isSurelyLed(partition.replica))
+    const { regions } = this.#parts.logs;
+    if (reads.has(verb) && !isForAnyReplica(head) && !regions.marks.isSurelyLed(partition.replica))
       question = { ...question, consistency: "linearizable" };
     // The door that let it in has seen nothing of its work.
     const waiting =
