@@ -185,7 +185,9 @@ export class ArrayJournal implements Journal {
     if (this.healthState === "failed") throw new Fault("storage_failed", "failed");
     const commitOnly = write.entries === undefined && write.state === undefined;
     if (commitOnly) {
-      this.#log(write.replica).hardState = write.hardState!;
+      const log = this.#log(write.replica);
+      log.hardState = write.hardState ?? log.hardState;
+      log.configuration = write.configuration ?? log.configuration;
       return Promise.resolve();
     }
     this.counters.writes += 1;

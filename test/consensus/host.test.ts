@@ -201,6 +201,21 @@ describe("open()", () => {
     expect(machine.applied).toEqual([2, 4]);
   });
 
+  test("applies a change of members that lies in its tail", async () => {
+    const w = world();
+    const journal = new ArrayJournal(w);
+    const { replica } = await commands(w, hostOf(w, journal), "a/0", 3);
+    const learners = [{ nodeId: 2, incarnation: 1 }];
+    // The entry gets durable, and the replica never hears of that.
+    const enqueue = journal.enqueue.bind(journal);
+    journal.enqueue = (write) => enqueue(write).then(() => Promise.withResolvers<void>().promise);
+    void replica.changeMembers({ voters: [replica.identity], learners });
+    await w.run(100);
+    expect(replica.members.learners).toEqual([]);
+    const opened = await w.until(hostOf(w, journal.crash()).open("a/0", new Recorder()));
+    expect(opened.members.learners).toEqual(learners);
+  });
+
   test("a refusal says in the journal's own words, once, why the disk takes nothing", async () => {
     const w = world();
     const journal = new ArrayJournal(w);

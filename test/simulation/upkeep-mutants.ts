@@ -364,6 +364,13 @@ export const upkeepMutants: readonly Mutant[] = [
     test: "test/broker/unmarked-tail.test.ts",
   },
   {
+    id: "upkeep: a replica that is alone passes over a change of members in its tail",
+    file: "src/consensus/durable-log.ts",
+    find: "if (this.configurations.changes.length > 0) return false;",
+    replace: "",
+    test: "test/consensus/host.test.ts",
+  },
+  {
     id: "upkeep: a segment that was given up is entered when it is put back",
     file: "src/journal/segment-keeper.ts",
     find: "this.#setAside?.() ?? []",
