@@ -1,12 +1,14 @@
 // Replicas that begin anew: each is one that never voted, comes up by itself, and ends with what the others have.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 
 // Loaded now: the broker loads it at its first use, for which virtual time does not wait.
 import "../../src/groups/machine.ts";
+import type { HostedReplica } from "../../src/consensus/hosted-replica.ts";
 import { entryKinds } from "../../src/journal/journal.ts";
 import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
+import { backUp, written } from "./written-partition.ts";
 
 const incarnations = ({ journal }: BrokerNode): number[] =>
   [...journal.replicas()].map(({ incarnation }) => incarnation);
@@ -130,6 +132,28 @@ test.each([
   },
 );
 
+test("a folder from before a third voter came is compared though no peer warns it", async () => {
+  const { cluster, logId, write, moveTo, start } = await written([4, 5]);
+  const [, , third, other, loser] = cluster.nodes;
+  const restore = backUp(loser);
+  await moveTo([4, 5, 3]);
+  third.crash();
+  await write("b");
+  const voted = loser.host.incarnationOf(logId)!;
+  restore();
+  // They forget what they knew of its disk.
+  for (const node of cluster.living) node.crash();
+  await cluster.until(Promise.all([1, 2, 3].map((nodeId) => cluster.node(nodeId).start())));
+  await start(loser);
+  // Its vote would elect the third, which lacks "b".
+  const refused = await cluster.until(cluster.append(1, "t", ["x"], { timeoutMs: 5_000 }));
+  expect(refused).toMatchObject({ ok: false });
+  await start(other);
+  await write("c");
+  expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a", "b", "c"]);
+  expect(assignedTo(loser)).toBeGreaterThan(voted);
+});
+
 test("a folder from before the topic does not begin a log again whose voters grew", async () => {
   const cluster = await BrokerCluster.of(3);
   const copies = cluster.nodes.map(({ store }) => store.copy());
@@ -189,26 +213,36 @@ test("a node that was away while its replica moved on and the topic was deleted 
   await cluster.eventually("only the metadata", () => incarnations(node).length === 1);
 });
 
-test("a damaged replica that is to become the only one is replaced from those that leave", async () => {
-  const cluster = await BrokerCluster.of(3);
-  const { topics, controller } = cluster.node(1).broker;
-  const { topicId } = must(await cluster.until(topics.create({ name: "t", replicas: [[1]] })));
-  const move = async (expected: number[], nodes: number[]) => {
-    const changes = [{ partition: 0, expected, nodes }];
-    must(await cluster.until(controller.submit({ kind: "assignReplicas", topicId, changes })));
-  };
-  const settled = () =>
-    cluster.eventually("the move's end", () => controller.state.unsettled === 0);
-  must(await cluster.until(cluster.append(1, "t", ["a"])));
-  await move([1], [1, 2, 3]);
-  await settled();
-  await cluster.world.run(1_000);
-  await cluster.until(cluster.node(3).loseVote(`${topicId}/0`));
-  cluster.node(3).crash();
-  must(await cluster.until(cluster.append(1, "t", ["b"])));
-  await cluster.world.run(5_000);
-  await move([1, 2, 3], [3]);
-  await cluster.until(cluster.node(3).start());
-  await settled();
-  expect(await cluster.until(cluster.read(3, "t"))).toEqual(["a", "b"]);
-});
+// At a start the quarantine asks for that, later the reconciler.
+test.each(["at its start", "while it runs"])(
+  "a replica that is to become the only one is replaced from those that leave if it is found damaged %s",
+  async (when) => {
+    const cluster = await BrokerCluster.of(3);
+    const { topics, controller } = cluster.node(1).broker;
+    const { topicId } = must(await cluster.until(topics.create({ name: "t", replicas: [[1]] })));
+    const move = async (expected: number[], nodes: number[]) => {
+      const changes = [{ partition: 0, expected, nodes }];
+      must(await cluster.until(controller.submit({ kind: "assignReplicas", topicId, changes })));
+    };
+    const settled = () =>
+      cluster.eventually("the move's end", () => controller.state.unsettled === 0);
+    must(await cluster.until(cluster.append(1, "t", ["a"])));
+    await move([1], [1, 2, 3]);
+    await settled();
+    await cluster.world.run(1_000);
+    const [node, logId] = [cluster.node(3), `${topicId}/0`];
+    // It falls behind, so the move waits for it.
+    spyOn(node.host.replica(logId) as HostedReplica, "receive").mockReturnValue();
+    must(await cluster.until(cluster.append(1, "t", ["b"])));
+    await cluster.world.run(5_000);
+    await move([1, 2, 3], [3]);
+    await cluster.world.run(1_000);
+    await cluster.until(node.loseVote(logId));
+    if (when === "at its start") {
+      node.crash();
+      await cluster.until(node.start());
+    } else node.host.replica(logId)!.lookForDamage();
+    await settled();
+    expect(await cluster.until(cluster.read(3, "t"))).toEqual(["a", "b"]);
+  },
+);

@@ -4,6 +4,7 @@
 import { expect, spyOn, test } from "bun:test";
 
 import { Controller } from "../../src/cluster/controller.ts";
+import { Reconciler } from "../../src/cluster/reconciler.ts";
 import { HostedReplica } from "../../src/consensus/hosted-replica.ts";
 import { refuse } from "../../src/errors.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
@@ -34,7 +35,9 @@ async function formed(replicas: number[]) {
     must(await move(away));
     await cluster.eventually("its leave", () => hasLeft() && !replica.members.joint);
     node.crash();
+    const { removing } = controller.state.topic("t")!.moves.get(0)!;
     must(await move(back));
+    expect(controller.state.topic("t")!.moves.get(0)!.removing).toContainEqual(removing[0]);
     resolve();
     await cluster.world.run(1_000);
   };
@@ -90,6 +93,8 @@ test("a learner that was to leave is not taken back with records that its restor
     const goes = command.kind !== "releaseReplicas" && command.kind !== "confirmReplicas";
     return goes ? submit.call(this, command) : Promise.resolve(refuse("node_unreachable", "Later"));
   });
+  // The learner, once it is told to set its records aside, would report itself: too late if it dies first.
+  using _report = spyOn(Reconciler.prototype, "replaceDamaged").mockResolvedValue();
   must(await move([2]));
   const [ahead] = topic().assignments[0];
   must(await cluster.until(cluster.append(1, "t", ["b"])));

@@ -37,6 +37,15 @@ describe("a partition of nodes 1, 2 and 3", () => {
     expect(isLost(copies(left), new Set(silent))).toBe(lost);
   });
 
+  test.each([
+    ["the same voters", [1, 2, 3], false],
+    ["voters that have left since", [1, 4, 5], true],
+    ["voters among which it is not yet", [2, 3], true],
+  ])("whose only whole copy is restored, and knows %s", (_, known, lost) => {
+    const restored = { ...copy("1:4"), voters: [known.map(replica)] };
+    expect(isLost([restored, ...copies("2:4~ 3:5~")], new Set())).toBe(lost);
+  });
+
   test("has as its best copy the furthest one, and a whole one of two that are equal", () => {
     expect(bestOf(copies("1:4 2:5~ 3:3"))).toEqual(copy("2:5~"));
     expect(bestOf(copies("1:5! 2:5~ 3:5"))).toEqual(copy("3:5"));

@@ -43,3 +43,22 @@ test("no way back is planned that still names a removed node", () => {
   for (const nodeId of [2, 3]) do_(state, { kind: "removeNode", nodeId });
   expect(reassignments(state, 1)).toEqual([]);
 });
+
+// Before level 4 no replica is retained, so the planner has no other way back.
+test.each(["removed", "absent"])(
+  "a sole replica whose target is %s stays where its records are, though another node has less",
+  (fate) => {
+    const level = { level: 3, version: "0.3.0", held: false };
+    const state = ClusterState.of({ ...clusterOf([null, null, null]).data(), level });
+    const assignments = [1, 1].map((nodeId) => [{ nodeId, incarnation: 1 }]);
+    const topic = { name: "a", topicId: id(1), assignments, configs: {}, explicitFactor: true };
+    do_(state, { kind: "createTopic", ...topic });
+    const changes = [{ partition: 0, nodes: [2], expected: [1] }];
+    do_(state, { kind: "assignReplicas", topicId: id(1), changes });
+    do_(state, { kind: "markNode", nodeId: 2, absent: true });
+    if (fate === "removed") do_(state, { kind: "removeNode", nodeId: 2 });
+    expect(reassignments(state, 1, { silent: new Set([2]) })).toMatchObject([
+      { changes: [{ partition: 0, nodes: [1] }] },
+    ]);
+  },
+);

@@ -1,5 +1,5 @@
 // What an accepted loss makes of a state that lies in two segments, as after a seal or a merge that was done again;
-// and how it names its own segments.
+// how it names its own segments, and where a replica that it empties goes on.
 
 import { expect, test } from "bun:test";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
@@ -8,7 +8,7 @@ import { flatFile } from "../../src/journal/memory-store.ts";
 import { openJournal } from "../../src/journal/open-journal.ts";
 import { salvage, type StateCopy } from "../../src/journal/salvage.ts";
 import { openSqlite } from "../../src/journal/sqlite.ts";
-import { logIndex, offset, term } from "../../src/quantities.ts";
+import { logIndex, offset, offsetsSkipped, term } from "../../src/quantities.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { entryOf } from "./entries.ts";
 import { SimulatedStore } from "./simulated-store.ts";
@@ -58,4 +58,31 @@ test("salvage() gives no segment the name of one that is missing", async () => {
   const openFlat = (name: string) => flatFile(disk, name);
   await world.until(salvage({ world, disk, files, openFlat, lastCatalogue, ...known }));
   expect(files.list()).toEqual(["0000000002-0"]);
+});
+
+test("a replica that salvage() empties goes on behind the offsets that it had", async () => {
+  const [world, slabs, index] = [new VirtualWorld(1), createSlabPool(), logIndex(1)];
+  const store = new SimulatedStore({ random: () => 0.5 });
+  const [{ disk }, { files }] = [store, store.segments];
+  const open = () => world.until(openJournal({ world, store, slabs, freeBytesMin: 0 }));
+  const first = await open();
+  const replica = first.createReplica({ logId: "t/0", incarnation: 1 });
+  const entries = [entryOf(slabs, { index, term: 1, baseOffset: 0 })];
+  const hardState = { term: term(1), vote: 1, commit: index };
+  await world.until(first.enqueue({ replica, entries, hardState }));
+  const { nextOffset } = first.state(replica);
+  await world.until(first.close());
+
+  const only = {
+    incarnations: new Map([["t/0", 2]]),
+    emptied: new Set(["t/0"]),
+    configurationAt: () => new Uint8Array(1),
+  };
+  const openFlat = (name: string) => flatFile(disk, name);
+  const parts = { world, disk, files, openFlat, metadataLogId: "controller", logIds: ["t/0"] };
+  await world.until(salvage({ ...parts, only }));
+  expect(nextOffset).toBeGreaterThan(0);
+  expect([...(await open()).replicas()]).toMatchObject([
+    { nextOffset: nextOffset + offsetsSkipped },
+  ]);
 });

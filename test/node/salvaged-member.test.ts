@@ -116,7 +116,8 @@ test("of three that have all lost it, the one that a person names goes on, and t
   cluster.program = impatient;
   // Without its hint it must not take itself for the only member.
   rmSync(join(second.data, "peers.json"));
-  expect(await cluster.lastWords(second, "--accept-loss")).toContain("names other nodes");
+  const unasked = await cluster.restart(second, "--accept-loss").then(() => "it starts", String);
+  expect(unasked).toContain("names other nodes");
   const unconfirmed = await cluster.lastWords(second, "--accept-loss");
   expect(unconfirmed).toContain(`--accept-loss --cluster-id ${id}`);
   await cluster.restart(second, "--accept-loss", "--cluster-id", id);

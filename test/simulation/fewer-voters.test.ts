@@ -7,7 +7,9 @@ import { idsOf } from "../../src/cluster/layout.ts";
 import { sameSet, succeeds } from "../../src/cluster/topic-state.ts";
 import { raftIdOf } from "../../src/consensus/identity.ts";
 import { HostedReplica } from "../../src/consensus/hosted-replica.ts";
+import { NodeHeartbeats } from "../../src/consensus/liveness/node-heartbeats.ts";
 import type { MemberProgress } from "../../src/consensus/replica.ts";
+import { packetKinds } from "../../src/consensus/wire/packet-kinds.ts";
 import { granted, refuse } from "../../src/errors.ts";
 import { batchOf } from "../broker/batches.ts";
 import { afterChanges } from "./controller/cancelled-move.ts";
@@ -377,6 +379,26 @@ test("if it was one of three, the status shows no leader until all other replica
   site.machines[3].start();
   site.run(10_000);
   check();
+}, 60_000);
+
+test("nor does it show one that has stepped down, through a follower that has not heard of that", () => {
+  using site = new Site(1);
+  const { place } = formed(site, [1, 2, 3, 4]);
+  const [first, second] = site.brokers;
+  const leaderAt = ({ cluster }: typeof first) => cluster.leaderIdOf(place.topic, 0);
+  // Heartbeats would soon correct the follower, but the answers to its questions are lost.
+  const onPacket = Reflect.get(NodeHeartbeats.prototype, "onPacket");
+  using _ = spyOn(NodeHeartbeats.prototype, "onPacket").mockImplementation(function (
+    this: NodeHeartbeats,
+    packet,
+  ) {
+    return packet.head[0] === packetKinds.page || onPacket.call(this, packet);
+  });
+  for (const machine of site.machines.slice(2)) machine.kill();
+  site.time.runUntil(() => leaderAt(first) !== 1, 30_000);
+  expect([leaderAt(first), leaderAt(second)]).toEqual([null, 1]);
+  const { partitions } = granted(site.await(second.cluster.status({ topic: "t" }))!);
+  expect(partitions[0].leader).toBeNull();
 }, 60_000);
 
 test("a partition that only sleeps is led by the status of a node that remembers its last leader", () => {

@@ -71,7 +71,7 @@ export const lineMutants: readonly Mutant[] = [
     file: "src/consensus/liveness/node-heartbeats.ts",
     find: "if (isLost && ",
     replace: "if (false && ",
-    test: "test/broker/bad-lines.test.ts",
+    test: "test/consensus/liveness/node-heartbeats.test.ts",
   },
   {
     id: "a leadership returns to the end of a broken link",

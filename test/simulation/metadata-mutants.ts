@@ -71,7 +71,7 @@ export const metadataMutants: readonly (Mutant & { readonly test: string })[] = 
     file: "src/journal/salvage.ts",
     find: "found.nextOffset + offsetsSkipped",
     replace: "log.nextOffset + offsetsSkipped",
-    test: salvaged,
+    test: "test/journal/salvage.test.ts",
   },
   {
     id: "a member's only replica leaves its transactions open",

@@ -41,7 +41,7 @@ export const nodeMutants: readonly Mutant[] = [
     file: "src/cluster/lost-majority.ts",
     find: "if (!isFurther(best, copy)) return true;",
     replace: "return true;",
-    test: "test/simulation/controller.test.ts",
+    test: "test/cluster/lost-majority.test.ts",
   },
   {
     id: "a recovery's jump needs free space",

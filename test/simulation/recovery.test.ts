@@ -2,6 +2,7 @@
 
 import { expect, spyOn, test } from "bun:test";
 
+import { Departures } from "../../src/cluster/departures.ts";
 import { Fault } from "../../src/errors.ts";
 import { silentLog } from "../../src/node/logs.ts";
 import { writeOrder } from "../../src/node/recovering.ts";
@@ -257,32 +258,38 @@ test("the best copy that is left is kept though the metadata has given it up", (
   check();
 }, 60_000);
 
-test("so it is where the entry that gives it up is committed by the recovery itself", () => {
-  using site = new Site(1);
-  const { node, write, move, lose, recover, check } = formed(site, 5, [1]);
-  site.await(write(1));
-  // The end of the move reaches the metadata's leader, and no majority.
-  const { controller } = node(5).broker!;
-  const submit = controller.submit.bind(controller);
-  spyOn(controller, "submit").mockImplementation((command) => {
-    if (command.kind === "confirmReplicas" && command.voters.every(({ nodeId }) => nodeId === 5))
-      for (const nodeId of [2, 3, 4]) site.network.cut(1, nodeId);
-    return submit(command);
-  });
-  move([5]);
-  demand(site, "node 1 is cut off", () => !node(1).broker!.controller.leads);
-  lose([2, 3, 4, 5]);
-  expect(site.await(recover(1))).toMatchObject({
-    partitions: [{ best: { replica: { nodeId: 1 }, nextOffset: 1 } }],
-  });
-  site.run(5_000);
-  expect(
-    node(1)
-      .replicas()
-      .map(({ logId }) => logId),
-  ).toContain(`${topicId}/0`);
-  check();
-}, 60_000);
+test.each(["waits for the lost node", "lets it go"])(
+  "so it is where the entry that gives it up is committed by the recovery itself, and the comparison %s",
+  (comparison) => {
+    using site = new Site(1);
+    const { node, write, move, lose, recover, check } = formed(site, 5, [1]);
+    site.await(write(1));
+    // The end of the move reaches the metadata's leader, and no majority.
+    const { controller } = node(5).broker!;
+    const submit = controller.submit.bind(controller);
+    spyOn(controller, "submit").mockImplementation((command) => {
+      if (command.kind === "confirmReplicas" && command.voters.every(({ nodeId }) => nodeId === 5))
+        for (const nodeId of [2, 3, 4]) site.network.cut(1, nodeId);
+      return submit(command);
+    });
+    move([5]);
+    demand(site, "node 1 is cut off", () => !node(1).broker!.controller.leads);
+    lose([2, 3, 4, 5]);
+    using compare = spyOn(Departures.prototype, "compare");
+    if (comparison === "lets it go") compare.mockResolvedValue(true);
+    expect(site.await(recover(1))).toMatchObject({
+      partitions: [{ best: { replica: { nodeId: 1 }, nextOffset: 1 } }],
+    });
+    site.run(5_000);
+    expect(
+      node(1)
+        .replicas()
+        .map(({ logId }) => logId),
+    ).toContain(`${topicId}/0`);
+    check();
+  },
+  60_000,
+);
 
 test("a survivor that a second recovery has left behind forgets the order of the first", () => {
   using site = new Site(1);

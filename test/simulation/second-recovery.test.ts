@@ -4,6 +4,7 @@ import { expect, spyOn, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 
+import { Controller } from "../../src/cluster/controller.ts";
 import { ControllerRoute } from "../../src/cluster/controller-route.ts";
 import type { RecoveryOrder } from "../../src/cluster/recovery-order.ts";
 import { Fault, refuse } from "../../src/errors.ts";
@@ -219,3 +220,26 @@ test.each([1, 2, 3, 12, 140, 148])(
   (seed) => rivalRecoveries(seed),
   60_000,
 );
+
+test("a node joins only when the recovery has ended, which would replace the replicas that it was given", () => {
+  using site = new Site(1);
+  const { node, write, lose, recover, check } = formed(site, 3, [1, 2, 3]);
+  site.await(write(1));
+  lose([2, 3]);
+  const submit = Reflect.get(Controller.prototype, "submit");
+  using held = spyOn(Controller.prototype, "submit").mockImplementation(function (
+    this: Controller,
+    command,
+  ) {
+    const goes = command.kind !== "replaceControllerReplica";
+    return goes ? submit.call(this, command) : Promise.resolve(refuse("node_unreachable", "Later"));
+  });
+  site.await(recover(1));
+  site.run(3_000);
+  const added = site.add();
+  site.run(3_000);
+  expect([node(1).hasOrder, node(1).broker!.controller.state.nodes.size]).toEqual([true, 3]);
+  held.mockRestore();
+  demand(site, "it joins", () => added.broker !== null);
+  check();
+}, 60_000);

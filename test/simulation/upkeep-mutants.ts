@@ -186,7 +186,7 @@ export const upkeepMutants: readonly Mutant[] = [
     file: "src/cluster/placement.ts",
     find: "factor !== 1 ||",
     replace: "true ||",
-    test: whole,
+    test: "test/cluster/lost-targets.test.ts",
   },
   {
     id: "upkeep: a sole replica that is planned again counts as copied",

@@ -215,6 +215,24 @@ describe("nodes that watch one another", () => {
     expect(at(2).gone.length).toBe(10);
   });
 
+  test("ask without the sums where those have held up the heartbeats", async () => {
+    const { world, at } = await cluster();
+    const { transport } = at(2);
+    const send = transport.send.bind(transport);
+    // A large packet never reaches node 1, nor what follows it until a watchdog ends the connection.
+    let heldUntil = 0;
+    spyOn(transport, "send").mockImplementation((to, lane, packet) => {
+      if (to !== 1) return send(to, lane, packet);
+      const now = world.monotonic();
+      if (now >= heldUntil && packet.body.some(({ length }) => length > 1_200))
+        heldUntil = now + 5_000;
+      return now < heldUntil || send(to, lane, packet);
+    });
+    at(1).lead(10, 4);
+    await world.run(30_000);
+    expect([at(2).told.length, at(1).watch.live(2)]).toEqual([10, true]);
+  });
+
   test("send as much for 10,000 idle groups as for none", async () => {
     const { world, at } = await cluster();
     at(1).lead(10_000, 4);
