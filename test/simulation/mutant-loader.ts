@@ -5,11 +5,13 @@
 
 import { plugin } from "bun";
 
-import { mutants } from "./mutant-list.ts";
+import { mutants, type Edit } from "./mutant-list.ts";
 
 const root = new URL("../../", import.meta.url).pathname;
 const id = process.env["MUTANT"];
 const mutant = mutants.find((one) => one.id === id);
+/** A test's own edit (levels/edited-source.ts). Only the first plugin that wants a file gets it, so this one makes both. */
+const ofTest = JSON.parse(process.env["EDIT"] ?? "null") as Edit | null;
 
 if (id !== undefined && mutant === undefined) throw new Error(`No mutant is called ${id}`);
 
@@ -20,11 +22,15 @@ for (const edit of [mutant, mutant?.also]) {
     name: "mutant",
     setup(build) {
       build.onLoad({ filter: new RegExp(`${RegExp.escape(path)}$`) }, async () => {
-        const text = await Bun.file(path).text();
-        const parts = text.split(edit.find);
-        if (parts.length !== 2) throw new Error(`"${id}" fits ${parts.length - 1} places`);
-        return { contents: parts.join(edit.replace), loader: "ts" };
+        const edits = ofTest?.file === edit.file ? [edit, ofTest] : [edit];
+        return { contents: edits.reduce(edited, await Bun.file(path).text()), loader: "ts" };
       });
     },
   });
+}
+
+function edited(text: string, { file, find, replace }: Edit): string {
+  const parts = text.split(find);
+  if (parts.length !== 2) throw new Error(`${file} has ${parts.length - 1} times ${find}`);
+  return parts.join(replace);
 }
