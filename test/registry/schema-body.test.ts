@@ -10,6 +10,7 @@ import { registryOf } from "../../src/streams/runtime/registry-calls.ts";
 import { subject as serdeOf } from "../../src/streams/subject.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { columnsOf } from "../sql/expressions.ts";
+import { sqlAt } from "../sql/node-sql.ts";
 import { registryAt } from "./client.ts";
 
 const to = (name: string) => [{ name, subject: name, version: 1 }];
@@ -59,6 +60,18 @@ async function twoContexts() {
   return broker;
 }
 
+function avroAt({ url }: { url: string }, settings: Record<string, string> = {}) {
+  const own = Object.entries(settings).map(
+    ([name, value]) => [`value.converter.${name}`, value] as const,
+  );
+  const registry = (path: string) => fetch(`${url}/compat/registry${path}`);
+  return converterOf(
+    "value",
+    { "value.converter": "avro", ...Object.fromEntries(own) },
+    { registry },
+  );
+}
+
 /** The empty string, or the long 0. */
 const zero = Uint8Array.of(0, 0, 0, 0, 1, 0);
 
@@ -72,8 +85,7 @@ test("an app reads an id in the context of its subject", async () => {
 
 test("a sink reads an id in the context of each topic's subject", async () => {
   await using broker = await twoContexts();
-  const registry = (path: string) => fetch(`${broker.url}/compat/registry${path}`);
-  const converter = await converterOf("value", { "value.converter": "avro" }, { registry });
+  const converter = await avroAt(broker);
   expect((await converter.decode("us", zero)).value).toEqual({ f: "" });
   expect((await converter.decode("eu", zero)).value).toEqual({ f: 0 });
 });
@@ -87,6 +99,31 @@ test("SQL reads an id in the context of its topic's subject", async () => {
   await codec.prepareToRead([read], registry);
   expect(String(codec.decode(read).value)).toBe("0");
 });
+
+test("use.schema.id counts in the context of each topic's subject", async () => {
+  await using broker = await twoContexts();
+  const converter = await avroAt(broker, {
+    "auto.register.schemas": "false",
+    "use.schema.id": "1",
+  });
+  expect(await converter.encode("us", undefined, { f: "" })).toEqual(zero);
+  expect(await converter.encode("eu", undefined, { f: 0 })).toEqual(zero);
+});
+
+test.each(["", "AS SELECT f AS `f` FROM numbers"])(
+  "VALUE_SCHEMA_ID counts in the context of its topic's subject: CREATE STREAM %s",
+  async (query) => {
+    await using broker = await twoContexts();
+    const { rows } = sqlAt(broker.url);
+    await rows(`CREATE STREAM numbers (f BIGINT) WITH (kafka_topic='n', partitions=1, value_format='JSON');
+      CREATE STREAM s WITH (kafka_topic='eu', partitions=1, value_format='AVRO', value_schema_id=1) ${query};
+      INSERT INTO s VALUES (7);`);
+    const read = await fetch(`${broker.url}/v1/topics/eu/records?decode=true`);
+    expect(await read.json()).toMatchObject({
+      records: [{ valueJson: { f: 7 }, valueSchemaId: 1 }],
+    });
+  },
+);
 
 test("fetchSource() follows a cycle once", async () => {
   const registry = new MemoryRegistry();
