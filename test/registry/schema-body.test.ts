@@ -90,6 +90,17 @@ test("a sink reads an id in the context of each topic's subject", async () => {
   expect((await converter.decode("eu", zero)).value).toEqual({ f: 0 });
 });
 
+test.each(["RecordNameStrategy", "TopicRecordNameStrategy"])(
+  "a sink with %s is not misled by its topic's subject in another context",
+  async (strategy) => {
+    await using broker = await twoContexts();
+    const ask = registryAt(`${broker.url}/compat/registry`);
+    await ask("POST /subjects/:.eu:paid-value/versions", { schema: record("R", "long") });
+    const converter = await avroAt(broker, { "value.subject.name.strategy": strategy });
+    expect((await converter.decode("paid", zero)).value).toEqual({ f: "" });
+  },
+);
+
 test("SQL reads an id in the context of its topic's subject", async () => {
   await using broker = await twoContexts();
   const registry = registryOf(connect(broker.url), new AbortController().signal);

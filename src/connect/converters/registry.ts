@@ -90,6 +90,7 @@ export function registryConverter(format: Format, options: Options): Converter {
   const isFixed =
     !settings["auto.register.schemas"] &&
     (settings["use.latest.version"] || settings["use.schema.id"] >= 0);
+  const isByTopic = settings[`${options.side}.subject.name.strategy`] === "TopicName";
   const printed = oncePerSchema((schema) => format.print(schema));
   const writers = new SizedCache<string, SizedCache<string, Registered>>(cachedMax);
   const readers = new SizedCache<string, (payload: Uint8Array) => Typed>(cachedMax);
@@ -113,11 +114,13 @@ export function registryConverter(format: Format, options: Options): Converter {
       if (found === null)
         throw new Mismatch("does not begin with a schema's id. Name the converter that wrote it");
       const { id, payload } = found;
-      const key = `${id} ${topic}`;
+      // Where subjects are named after records, one of the topic's name is another's, and would lead to its context.
+      const subject = isByTopic ? `${topic}-${options.side}` : "";
+      const key = `${id} ${subject}`;
       const known = readers.get(key);
       if (known !== undefined) return known(payload);
       return schemas
-        .reader(`${topic}-${options.side}`, id)
+        .reader(subject, id)
         .then(({ read, chars }) => readers.keep(key, read, chars)(payload));
     },
   };
