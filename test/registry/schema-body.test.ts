@@ -136,6 +136,19 @@ test.each(["", "AS SELECT f AS `f` FROM numbers"])(
   },
 );
 
+test("ASSERT SCHEMA looks for an id in the context of its subject", async () => {
+  await using broker = await twoContexts();
+  const { refusal } = sqlAt(broker.url);
+  const asserted = (what: string) => refusal(`ASSERT ${what} TIMEOUT 1 MILLISECONDS;`);
+  expect(await asserted("SCHEMA SUBJECT ':.eu:orders' ID 1")).toBe("none");
+  expect(await asserted("NOT EXISTS SCHEMA SUBJECT ':.eu:orders' ID 1")).toContain(
+    "assertion_failed",
+  );
+  expect(await asserted("SCHEMA SUBJECT 'orders' ID 1")).toContain("assertion_failed");
+  expect(await asserted("SCHEMA SUBJECT 'us-value' ID 1")).toBe("none");
+  expect(await asserted("SCHEMA ID 1")).toBe("none");
+});
+
 test("fetchSource() follows a cycle once", async () => {
   const registry = new MemoryRegistry();
   registry.add("a", { schema: "A", references: to("b") });

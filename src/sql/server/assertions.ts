@@ -54,7 +54,9 @@ export function assertSchema(
     entity: { "@type": "assert_schema", subject: subject ?? null, id: id ?? null, exists },
     async differences() {
       const path =
-        id === undefined ? `${subjectPath(subject ?? "")}/versions` : `${schemaPath(id)}/subjects`;
+        id === undefined
+          ? `${subjectPath(subject ?? "")}/versions`
+          : `${schemaPath(id)}/subjects?subject=${encodeURIComponent(subject ?? "")}`;
       const found = (await registry(path)) as unknown[];
       return id === undefined || subject === undefined || found.includes(subject) ? [] : null;
     },
