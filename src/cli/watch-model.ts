@@ -81,7 +81,13 @@ export type WatchEvent =
       readonly state: WatchedRegion["state"];
     }
   | { readonly kind: "nodeDown"; readonly at: number; readonly nodeId: number }
-  | { readonly kind: "nodeUp"; readonly at: number; readonly nodeId: number; readonly ms: number }
+  | {
+      readonly kind: "nodeUp";
+      readonly at: number;
+      readonly nodeId: number;
+      /** null: it was down before the watch began. */
+      readonly ms: number | null;
+    }
   | { readonly kind: "nodeJoined"; readonly at: number; readonly nodeId: number }
   | { readonly kind: "nodeGone"; readonly at: number; readonly nodeId: number }
   | {
@@ -120,6 +126,8 @@ export class WatchModel {
   /** Consumer groups, the first ones by name. */
   consumers: readonly ConsumerLag[] = [];
   clusterId = "";
+  /** Monotonic ms of the first answer. What has been so since then may have been so for much longer. */
+  beganAt = Infinity;
   /** Of all topics; more than what is watched when there are very many. */
   partitions = 0;
   readonly #answeredAt = new Map<number, number>();
@@ -146,6 +154,7 @@ export class WatchModel {
     this.#passOverOwnPause(at);
     const { nodeId, nodes, controller } = cluster;
     this.clusterId = cluster.clusterId;
+    this.beganAt = Math.min(this.beganAt, at);
     this.#answeredAt.set(nodeId, at);
     this.#answered.add(nodeId);
     const regions = regionsOf(cluster);
@@ -282,8 +291,9 @@ export class WatchModel {
     // It went down when it was last seen, not when that was noticed.
     const lastSeen = Math.max(this.#answeredAt.get(nodeId) ?? 0, this.#heardAt.get(nodeId) ?? 0);
     node.since = state === "down" && lastSeen > 0 ? lastSeen : at;
+    const ms = since > this.beganAt ? at - since : null;
     if (state === "down") this.#events.push({ kind: "nodeDown", at, nodeId });
-    else if (before === "down") this.#events.push({ kind: "nodeUp", at, nodeId, ms: at - since });
+    else if (before === "down") this.#events.push({ kind: "nodeUp", at, nodeId, ms });
   }
 
   #take(

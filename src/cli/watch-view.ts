@@ -60,25 +60,27 @@ const regionWords = {
   down: "down, or cut off from here too",
 } as const;
 
-function regionLines({ regions, nodes, groups }: WatchModel, at: number): readonly string[] {
+function regionLines(model: WatchModel, at: number): readonly string[] {
+  const { regions, nodes, groups } = model;
   if (regions.size === 0) return [];
   const rows = Array.from(regions, ([name, { nodeIds, state, since }]) => [
     name,
     state === "up"
       ? state
-      : `${state === "down" ? "DOWN or out of reach" : "CUT OFF"} for ${timeText(at - since)}`,
+      : `${state === "down" ? "DOWN or out of reach" : "CUT OFF"} ${lastedText(model, { since, at })}`,
     `${nodeIds.filter((id) => nodes.get(id)?.state !== "down").length} of ${nodeIds.length}`,
     String(nodeIds.reduce((sum, id) => sum + ledBy(groups.values(), id), 0)),
   ]);
   return [...tableLines([["region", "state", "nodes up", "leads"], ...rows]), ""];
 }
 
-function nodeLines({ nodes, groups }: WatchModel, at: number): readonly string[] {
+function nodeLines(model: WatchModel, at: number): readonly string[] {
+  const { nodes, groups } = model;
   const rows = [...nodes.values()]
     .sort((a, b) => a.row.nodeId - b.row.nodeId)
     .map((node) => [
       String(node.row.nodeId),
-      stateText(node, at),
+      stateText(node, lastedText(model, { since: node.since, at })),
       String(ledBy(groups.values(), node.row.nodeId)),
       String(node.row.replicas),
       lagText(worstLag(groups.values(), node.row.nodeId)),
@@ -100,10 +102,13 @@ function consumerLines({ consumers }: WatchModel): readonly string[] {
   return [...tableLines([["consumer group", "state", "members", "lag"], ...rows]), ""];
 }
 
-function stateText({ state, since, row }: WatchedNode, at: number): string {
+function stateText({ state, row }: WatchedNode, lasted: string): string {
   if (state === "up") return (row.maintenance ?? "none") === "none" ? "up" : "up, drained";
-  const words = state === "down" ? "DOWN" : "no answer here";
-  return `${words} for ${timeText(at - since)}`;
+  return `${state === "down" ? "DOWN" : "no answer here"} ${lasted}`;
+}
+
+function lastedText({ beganAt }: WatchModel, { since, at }: { since: number; at: number }): string {
+  return `for ${since > beganAt ? "" : "at least "}${timeText(at - since)}`;
 }
 
 function ledBy(groups: Iterable<WatchedLog>, nodeId: number): number {
@@ -128,9 +133,10 @@ function lagText(member: MemberRow | null): string {
 
 function summaryLines(
   groups: readonly WatchedLog[],
-  { partitions }: WatchModel,
+  model: WatchModel,
   clocks: Clocks,
 ): readonly string[] {
+  const { partitions } = model;
   const lost = groups.filter(({ leader, lostAt }) => leader === null || lostAt !== null);
   const looked =
     groups.length - 1 < partitions ? `, the first ${groups.length - 1} are watched` : "";
@@ -138,7 +144,7 @@ function summaryLines(
     lost.length === 0
       ? "everything is led"
       : `NO LEADER: ${lost
-          .map((one) => lostText(one, clocks.at))
+          .map((one) => lostText(one, model, clocks.at))
           .slice(0, 6)
           .join(", ")}${lost.length > 6 ? ` and ${lost.length - 6} more` : ""}`;
   return [
@@ -147,8 +153,8 @@ function summaryLines(
   ];
 }
 
-function lostText({ name, lostAt }: WatchedLog, at: number): string {
-  return lostAt === null ? name : `${name} for ${timeText(at - lostAt)}`;
+function lostText({ name, lostAt }: WatchedLog, model: WatchModel, at: number): string {
+  return lostAt === null ? name : `${name} ${lastedText(model, { since: lostAt, at })}`;
 }
 
 /** Gaps that ended within this time of the last one belong to the same loss. */
@@ -268,7 +274,7 @@ function wordsOf(event: WatchEvent): string {
     case "nodeDown":
       return `node ${event.nodeId} is down`;
     case "nodeUp":
-      return `node ${event.nodeId} is up again after ${timeText(event.ms)}`;
+      return `node ${event.nodeId} is up again${event.ms === null ? "" : ` after ${timeText(event.ms)}`}`;
     case "nodeJoined":
       return `node ${event.nodeId} has joined`;
     case "nodeGone":

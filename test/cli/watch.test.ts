@@ -180,6 +180,19 @@ describe("a watcher", () => {
     ]);
   });
 
+  test("does not claim to know since when a node is down that was so before the watch", () => {
+    const cluster = new MadeUp();
+    cluster.regions = ["a", "b", "c"];
+    cluster.alive.delete(1);
+    cluster.pass(1_000);
+    expect(cluster.screen()).toMatch(/^1 +DOWN for at least 0\.90 s/m);
+    expect(cluster.screen()).toMatch(/^a +DOWN or out of reach for at least 0\.90 s/m);
+    expect(cluster.screen()).toContain("NO LEADER: controller for at least 0.90 s");
+    cluster.alive.add(1);
+    cluster.pass(100);
+    expect(eventLines(cluster.events, { at: 0, wallMs: 0 }).join("\n")).toMatch(/1 is up again$/m);
+  });
+
   test("believes a leader only by its own word, and only in the newest term", () => {
     const cluster = new MadeUp();
     cluster.pass(500);
