@@ -11,8 +11,8 @@ export const connectCommands: readonly Command[] = [
     positionals: ["NAME", "[FILE]"],
     summary: "Create a connector, or change it",
     about:
-      "Takes its settings from a file of Kafka Connect, JSON or properties, and from --set. They replace all that a\n" +
-      "connector of that name had. The nodes run it, and start it anew when it fails.",
+      "Takes its settings from a file of Kafka Connect, JSON or properties (- is standard input), and from --set. They\n" +
+      "replace all that a connector of that name had. The nodes run it, and start it anew when it fails.",
     options: [...usual, "set"],
     examples: [
       ["rivulet connect create shop shop.json", "as for Kafka Connect"],

@@ -29,14 +29,14 @@ const worstFirst = ["failed", "restarting", "unassigned", "paused", "stopped", "
 
 export async function createConnector(call: Invocation): Promise<number> {
   const [name, file] = call.positionals;
-  const body = { ...settingsOf(call, file), name };
+  const body = { ...(await settingsOf(call, file)), name };
   const { status, json } = await askConnect(call, "/config", { method: "PUT", body });
   const done = status === 201 ? "Created" : "Updated";
   return await tell(call, json, `${done} ${name}. See: rivulet connect status ${word(name)}`);
 }
 
 export async function previewConnector(call: Invocation): Promise<number> {
-  const body = { config: settingsOf(call, call.positionals[0]) };
+  const body = { config: await settingsOf(call, call.positionals[0]) };
   const ask: Ask = { method: "POST", body };
   const { json } = await new Client(call.options).ask("/v1/connectors/preview", ask);
   const { items, warnings } = json as Preview;
@@ -68,10 +68,8 @@ export async function showLogs(call: Invocation): Promise<number> {
 export async function offsets(call: Invocation): Promise<number> {
   const file = call.positionals.at(1);
   if (file !== undefined) {
-    const { json } = await askConnect(call, "/offsets", {
-      method: "PATCH",
-      body: readTextFile(file),
-    });
+    const body = await readTextFile(call.terminal, file);
+    const { json } = await askConnect(call, "/offsets", { method: "PATCH", body });
     return await tell(
       call,
       json,
@@ -135,10 +133,10 @@ function stateOf({ tasks }: Connector): string {
 }
 
 /** JSON as Connect takes it, with or without {name, config} around it, or a properties file; then --set. */
-function settingsOf({ options }: Invocation, file: string | undefined): object {
+async function settingsOf({ options, terminal }: Invocation, file?: string): Promise<object> {
   if (file === undefined && options.set.length === 0)
     throw new WrongUsage("A file with the connector's settings is needed, or --set NAME=VALUE");
-  const text = file === undefined ? "" : readTextFile(file);
+  const text = file === undefined ? "" : await readTextFile(terminal, file);
   const given = text.trimStart().startsWith("{") ? parseJson(text, file!) : parseProperties(text);
   const settings = isObject(given["config"]) ? given["config"] : given;
   return { ...settings, ...nameValues(options.set, "--set") };

@@ -1,33 +1,21 @@
 // A schema as a person hands it to a command, made into the body of a request to the registry.
 
-import { readFile } from "node:fs/promises";
-import { buffer } from "node:stream/consumers";
 import type { SchemaVersion } from "../../edge/contract/schema-text.ts";
-import { decodeFile } from "../bytes/unicode.ts";
 import { isObject } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, reasonOf, WrongUsage } from "./failure.ts";
 import { SchemaClient } from "./schema-client.ts";
+import { readTextFile } from "./text-file.ts";
 
 export type SchemaBody = Required<Pick<SchemaVersion, "schema" | "schemaType" | "references">>;
-
-/** "-" is standard input. Throws Failure. */
-export async function readText({ terminal }: Invocation, file: string): Promise<string> {
-  try {
-    const bytes = await (file === "-" ? buffer(terminal.input()) : readFile(file));
-    return decodeFile(bytes);
-  } catch (thrown) {
-    throw new Failure(`Cannot read ${file}: ${reasonOf(thrown)}`);
-  }
-}
 
 /** With --type and --reference. */
 export async function schemaBody(
   call: Invocation,
   from: { readonly file: string } | { readonly schema: string },
 ): Promise<SchemaBody> {
-  const { options } = call;
-  const schema = "file" in from ? await readText(call, from.file) : from.schema;
+  const { options, terminal } = call;
+  const schema = "file" in from ? await readTextFile(terminal, from.file) : from.schema;
   const named = options.schemaType.toUpperCase() as SchemaBody["schemaType"] | "AUTO";
   const isAvsc = "file" in from && from.file.endsWith(".avsc");
   const schemaType = named !== "AUTO" ? named : isAvsc ? "AVRO" : typeOf(schema);

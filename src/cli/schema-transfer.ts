@@ -10,7 +10,7 @@ import { isObject, parseJson } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure } from "./failure.ts";
 import { SchemaClient, settingPath, versionsPath } from "./schema-client.ts";
-import { readText } from "./schema-file.ts";
+import { readTextFile } from "./text-file.ts";
 
 type Version = SchemaVersion & { readonly deleted: boolean };
 
@@ -48,7 +48,8 @@ export async function exportSchemas({ options, terminal }: Invocation): Promise<
 }
 
 export async function importSchemas(call: Invocation): Promise<number> {
-  const lines = (await readText(call, call.positionals[0])).split("\n").flatMap(parseLine);
+  const text = await readTextFile(call.terminal, call.positionals[0]);
+  const lines = text.split("\n").flatMap(parseLine);
   const versions = lines.filter((line) => "schema" in line);
   const client = new SchemaClient(call.options);
   await importVersions(client, versions);

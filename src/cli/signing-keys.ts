@@ -3,7 +3,7 @@
 // Promise: a private key never leaves this machine.
 
 import { generateKeyPairSync } from "node:crypto";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { mintToken, type Right } from "../../edge/client/client.ts";
 import { messageOf } from "../errors.ts";
@@ -12,6 +12,7 @@ import { Client } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { print, tell } from "./outcome.ts";
+import { readTextFile } from "./text-file.ts";
 import { warnOfUnheard } from "./unheard.ts";
 
 export function makePair({ positionals: [name], terminal }: Invocation): Promise<number> {
@@ -40,7 +41,7 @@ export async function addSigningKey({
     throw new WrongUsage("--max-ttl is for a signing key: give --public FILE");
   if ((options.ttlMs ?? options.description) !== null)
     throw new WrongUsage("--ttl and --description are for API keys; a signing key has --max-ttl");
-  const publicKey = readKey(options.publicKey);
+  const publicKey = await readTextFile(terminal, options.publicKey);
   if (!publicKey.includes("BEGIN PUBLIC KEY") || publicKey.includes("PRIVATE"))
     throw new Failure(`${options.publicKey} must hold a public key as PEM, and no private one`);
   const body = { name, publicKey, maxTtlMs: options.maxTtlMs ?? undefined };
@@ -66,7 +67,7 @@ export async function mint({
   const may = orFail("read --may", () => options.may.flatMap((text) => JSON.parse(text) as Right));
   const fault = rightsFault(may);
   if (fault !== null) throw new Failure(`Cannot mint a token: ${fault}`);
-  const privateKey = readKey(options.privateKey ?? `${issuer}.key`);
+  const privateKey = await readTextFile(terminal, options.privateKey ?? `${issuer}.key`);
   const audience =
     options.audience ??
     ((await new Client(options).ask("/v1/session")).json as { audience: string | null }).audience;
@@ -104,8 +105,6 @@ export async function revokeSubject({
   warnOfUnheard(terminal, json);
   return 0;
 }
-
-const readKey = (file: string): string => orFail("read the key", () => readFileSync(file, "utf8"));
 
 function orFail<T>(action: string, work: () => T): T {
   try {

@@ -6,8 +6,8 @@ import type { Invocation } from "./commands.ts";
 import { readTextFile } from "./text-file.ts";
 
 export async function testSql({ positionals: [file], terminal }: Invocation): Promise<number> {
-  const outcomes = await runScript(readTextFile(file), {
-    readScript: async (path) => readTextFile(resolve(dirname(file), path)),
+  const outcomes = await runScript(await readTextFile(terminal, file), {
+    readScript: (path) => readTextFile(terminal, resolve(dirname(file), path)),
   });
   const failed = outcomes.filter(({ failure }) => failure !== undefined);
   for (const { name, line, failure } of failed)

@@ -36,10 +36,9 @@ export async function runSql(call: Invocation): Promise<number> {
       }
   };
   if (options.sqlText !== null) await run(options.sqlText);
-  else if (options.sqlFile !== null) await run(readTextFile(options.sqlFile));
-  else if (terminal.typed)
+  else if (options.sqlFile === null && terminal.typed)
     await (await import("./sql-shell.ts")).runShell({ session, terminal, run });
-  else await run(await new Blob((await Array.fromAsync(terminal.input())) as BlobPart[]).text());
+  else await run(await readTextFile(terminal, options.sqlFile ?? "-"));
   return 0;
 }
 

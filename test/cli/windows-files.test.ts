@@ -1,10 +1,9 @@
 // Commands read the files that Notepad and Windows PowerShell's `>` write.
 
 import { afterAll, describe, expect, test } from "bun:test";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { readTextFile } from "../../src/cli/text-file.ts";
 import { runLine } from "./memory-terminal.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "rivulet-windows-"));
@@ -36,8 +35,35 @@ describe.each(["utf8", "utf16le"] as const)("in %s with a byte order mark", (enc
     expect(sent).toEqual(["Bearer abc", expect.stringContaining('"topic":"café"')]);
   });
 
-  test("a SQL script is read", () => {
-    expect(readTextFile(fileOf("a.sql", "SHOW TOPICS;"))).toBe("SHOW TOPICS;\r\n");
+  test.each([
+    ["connect create c FILE", "topic=café"],
+    ["connect preview FILE", "topic=café"],
+    ["connect offsets c FILE", '{"offsets":["café"]}'],
+    ["sql --file FILE", "DESCRIBE `café`;"],
+    ["keys add k --public FILE", "BEGIN PUBLIC KEY café"],
+  ])("%s reads a file, and standard input for -", async (line, text) => {
+    const sent: string[] = [];
+    using node = Bun.serve({
+      hostname: "127.0.0.1",
+      port: 0,
+      async fetch(request) {
+        sent.push(await request.text());
+        return new Response(null, { status: 400 });
+      },
+    });
+    const file = fileOf("given", text);
+    for (const name of [file, "-"])
+      await runLine(`${line.replace("FILE", name)} --url ${node.url.origin}`, {
+        input: readFileSync(file),
+      });
+    expect(sent).toEqual([expect.stringContaining("café"), sent[0]]);
+    expect(sent[0]).not.toContain("\uFEFF");
+  });
+
+  test("a SQL test is read from standard input", async () => {
+    const script = "CREATE STREAM s (i INT) WITH (KAFKA_TOPIC='s', FORMAT='JSON');";
+    const input = readFileSync(fileOf("a.sql", script));
+    expect((await runLine("sql test -", { input })).out).toBe("1 passed, 0 failed\n");
   });
 
   test("a config file is read", async () => {
