@@ -26,7 +26,7 @@ const beginQuery = {
   provider: { ...text, required: true },
   next: { schema: { type: "string", description: "The address of the console to come back to" } },
 } as const satisfies Fields;
-const callbackQuery = { code: text, state: text, iss: text } as const satisfies Fields;
+const callbackQuery = { code: text, state: text, iss: text, error: text } as const satisfies Fields;
 
 const shared = {
   method: "GET",
@@ -89,9 +89,9 @@ async function finish(call: RouteContext<typeof callbackQuery>): Promise<HttpAns
   if ("ok" in user) {
     security.loginFailed({ host, request, mechanism: "oidc" }, "oidc");
     // Who has pressed Cancel at the provider gets the login page again.
-    return call.query.code === undefined
-      ? redirect(call.context, "/console/login?refused=1")
-      : call.refuse(user);
+    if (call.query.code !== undefined) return call.refuse(user);
+    const why = /^[a-z_]{1,40}$/.exec(call.query.error ?? "")?.[0] ?? "1";
+    return redirect(call.context, `/console/login?refused=${why}`);
   }
   const issued = await openSession(call, callerOf(user, host, request));
   return issued.ok ? redirect(call.context, withinConsole(next)) : call.refuse(issued);

@@ -223,3 +223,15 @@ test("the code of one provider is not sent to another, also without iss", async 
   expect(evil.asked).not.toContain("/token");
   expect(status).toBe(401);
 }, 30_000);
+
+test.each([
+  ["invalid_scope", "invalid_scope"],
+  ["Call 555-0100", "1"],
+])("the provider's error %j reaches the login page as %j", async (error, shown) => {
+  await trust({ clientId: "public" });
+  const { url, cookie } = await begin();
+  url.searchParams.delete("code");
+  url.searchParams.set("error", error);
+  const { headers } = await finish({ url, cookie });
+  expect(headers.get("location")).toBe(`/console/login?refused=${shown}`);
+});

@@ -10,7 +10,7 @@ import type { Session } from "../shapes.ts";
 
 export function LoginPage() {
   const [key, setKey] = useState("");
-  const [failure, setFailure] = useState(param("refused") && "The provider did not log you in.");
+  const [failure, setFailure] = useState(refusalOf(param("refused")));
   const target = path.value[0] === "login" ? href() : withParams({});
   const submit = (event: Event): void => {
     event.preventDefault();
@@ -49,6 +49,13 @@ export function LoginPage() {
         <pre class="json">rivulet keys add admin</pre>
       </form>
     </main>
+  );
+}
+
+/** Anybody can write a link here, so only what looks like an `error` of OAuth is shown. */
+function refusalOf(error: string): string {
+  return (
+    error && `The provider did not log you in${/^[a-z_]{1,40}$/.test(error) ? `: ${error}` : ""}.`
   );
 }
 

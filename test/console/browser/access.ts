@@ -133,6 +133,10 @@ test("access: a reader comes by OIDC, is offered only what is allowed, and is ou
   expect(refused).toEqual([]);
   await shop.ask(shop.admin, "POST /v1/revocations", { issuer: "corp", subject: "ann" });
   await ann.sees("h1", "Log in");
+  await ann.page.goto(`${shop.url}/console/login?refused=invalid_scope`);
+  await ann.sees(".problem", "did not log you in: invalid_scope.");
+  await ann.page.goto(`${shop.url}/console/login?refused=Call+555-0100`);
+  await ann.sees(".problem", "did not log you in.");
 });
 
 test("access: a node that is exposed without credentials says so", async () => {
