@@ -34,7 +34,9 @@ export function subject<T = unknown>(name: string, { version }: SubjectOptions =
         throw new TypeError(`Cannot read a record of ${name}: it must begin with a schema's id`);
       const reader = readers.get(framed.id);
       if (reader === undefined)
-        throw new TypeError(`Cannot read a record: the registry has no schema ${framed.id}`);
+        throw new TypeError(
+          `Cannot read a record: the registry has no schema ${framed.id}, or the app may not describe its subject`,
+        );
       return decodeWithOrigin(reader, framed.payload) as T;
     },
     schemas: {

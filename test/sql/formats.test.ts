@@ -29,6 +29,14 @@ const formatOf = (spec: FormatSpec, source = schemaToRegister(spec)) =>
 
 const framed = (payload: Uint8Array) => Buffer.concat([Buffer.from([0, 0, 0, 0, 7]), payload]);
 
+test("a schema that the registry does not show may be missing, or forbidden", () => {
+  const format = createFormat(specOf("AVRO", "I INT"), {
+    sourceOf: () => undefined,
+    idOf: () => 7,
+  });
+  expect(() => format.decode(framed(new Uint8Array(1)))).toThrow("no schema 7, or no right to");
+});
+
 const flat =
   "B BOOLEAN, I INT, L BIGINT, D DOUBLE, M DECIMAL(25, 2), S STRING, Y BYTES, DA DATE, TI TIME, TS TIMESTAMP";
 const flatRow = [

@@ -320,7 +320,9 @@ function framed(spec: FormatSpec, schemas: Schemas | undefined): ValueCodec {
         splitId(bytes) ?? fail("invalid_record", "it does not begin with a schema's id");
       const known = readers.get(id);
       if (known !== undefined) return known.read(payload);
-      const source = schemas?.sourceOf(id) ?? fail("invalid_record", `there is no schema ${id}`);
+      const source =
+        schemas?.sourceOf(id) ??
+        fail("invalid_record", `there is no schema ${id}, or no right to describe its subject`);
       const made = schemaCodec(language, source, spec);
       return readers.keep(id, made, made.chars).read(payload);
     },

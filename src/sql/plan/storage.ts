@@ -118,7 +118,10 @@ export async function schemaById(
     );
   const schema =
     (await fetchSchema(registry, schemaPathIn(subjectOf(topic, part), id))) ??
-    fail("invalid_property", `${part}_SCHEMA_ID: the registry has no schema ${id}`);
+    fail(
+      "invalid_property",
+      `${part}_SCHEMA_ID: the registry has no schema ${id}, or you may not describe its subject`,
+    );
   const columns = inferColumns(schema.source, {
     ...format,
     isKey: part === "KEY",
