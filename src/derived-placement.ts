@@ -37,7 +37,7 @@ export function derivedConfigs(target: string, inputs: readonly Input[]): Record
     const each = inputs.flatMap(({ name, restriction }) =>
       restriction ? `${name} (${restriction.regions.join()})` : [],
     );
-    const detail = `Cannot place ${target}: by their placement.only, its inputs have no region in common: ${each.join(", ")}`;
+    const detail = `Cannot place ${target}: by their placement.only, its inputs have no region in common: ${each.join(", ")}. In SQL, first copy one into a topic that you made in the other's region; elsewhere, make ${target} beforehand`;
     throw new Fault("invalid_config", detail);
   }
   // A cluster's default of `region` cannot be kept in fewer than three, and would have the topic refused.

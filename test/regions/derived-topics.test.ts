@@ -77,7 +77,7 @@ test("a query whose inputs have no region in common is refused, and leaves nothi
   await declare("here", "eu");
   await declare("there", "us");
   expect(await sql.refusal(`CREATE STREAM never AS ${joined("here", "there")};`)).toMatch(
-    /invalid_config.*here \(eu\), there \(us\)/,
+    /invalid_config.*here \(eu\), there \(us\)\. In SQL, first copy one/,
   );
   expect(await onlyOf("NEVER", 0)).toEqual({});
   expect(await sql.refusal("DESCRIBE never;")).toContain("NEVER does not exist");
