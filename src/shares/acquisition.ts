@@ -5,7 +5,7 @@
 // Promise: pure; offsets only rise. One walk at a time for each share partition: leases may end meanwhile, which at worst
 // keeps a record back until the next walk. Left to others: reading.
 
-import type { SharePartition, Slot, Terms } from "./share-partition.ts";
+import { comesAlone, type SharePartition, type Slot, type Terms } from "./share-partition.ts";
 
 /** "key": no record is leased while an earlier one of its key is not done; those without a key have no order. "partition":
  *  one caller at a time has the partition's oldest records that are not done, in order. All of a group should ask alike. */
@@ -94,8 +94,7 @@ export class Acquisition {
     if (slot?.state !== "available") return false;
     if (key !== undefined) slot.key = key;
     if (!this.#mayHave(offset, slot)) return false;
-    // Its last delivery is alone: else all that are leased with a record that kills its workers are given up with it.
-    if (slot.wasAbandoned && slot.count > 1 && slot.count === this.#wish.deliveryLimit - 1) {
+    if (comesAlone(slot, this.#wish)) {
       this.#cursor = Infinity;
       if (this.count > 0) return false;
     }

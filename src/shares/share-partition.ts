@@ -37,7 +37,7 @@ export interface Slot {
   terms: Terms | null;
   /** Hash of its key; null: it has none; undefined: nobody has looked. */
   key: number | null | undefined;
-  /** Its last holder has gone or fallen silent, perhaps because of a record. */
+  /** Its last holder has gone or fallen silent, perhaps because of a record. Not saved. */
   wasAbandoned: boolean;
   /** While archiving. */
   letter: { readonly topic: string; readonly reason: string } | null;
@@ -73,6 +73,10 @@ const reasons = {
 const savedReasonLengthMax = 100;
 /** It is saved in 16 bits. */
 const countMax = 32_767;
+
+/** Its last delivery is alone: else all that are leased with a record that kills its workers are given up with it. */
+export const comesAlone = ({ wasAbandoned, count }: Slot, { deliveryLimit }: Terms): boolean =>
+  wasAbandoned && count > 1 && count === deliveryLimit - 1;
 
 export class SharePartition {
   /** By offset, in order. */
@@ -129,6 +133,11 @@ export class SharePartition {
   /** No lease or delay ends before; monotonic, ms. */
   get nextDue(): number {
     return this.#nextDue;
+  }
+
+  /** A record is to come alone, which the saved state does not tell. Cost: a walk over the slots. */
+  get hasSuspects(): boolean {
+    return this.#slots.values().some((slot) => slot.terms !== null && comesAlone(slot, slot.terms));
   }
 
   get hasChanges(): boolean {

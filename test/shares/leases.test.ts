@@ -89,19 +89,23 @@ test("what is rejected or delivered too often becomes a dead letter, with the re
   expect(await queue.progress()).toEqual([{ startOffset: 2, lag: 0 }]);
 });
 
-test("a record that kills its workers is given up without those that were leased with it", async () => {
-  const queue = await Queue.of();
-  await queue.send(["a", "deadly", "b", "c"]);
-  const done: string[] = [];
-  for (let round = 0; round < 10; round += 1) {
-    const records = await queue.lease({ leaseMs: 100, waitMs: 200 });
-    if (valuesOf(records).includes("deadly")) continue;
-    await queue.settle(records, { type: "ack" });
-    done.push(...valuesOf(records));
-  }
-  expect(await queue.progress()).toEqual([{ startOffset: 4, lag: 0 }]);
-  expect(done).toEqual(["a", "b", "c"]);
-});
+test.each([0, 15])(
+  "a record that kills its workers is given up without those that were leased with it, %d minutes between leases",
+  async (minutes) => {
+    const queue = await Queue.of();
+    await queue.send(["a", "deadly", "b", "c"]);
+    const done: string[] = [];
+    for (let round = 0; round < 10; round += 1) {
+      if (minutes > 0) await queue.pass(minutes * 60_000);
+      const records = await queue.lease({ leaseMs: 100, waitMs: 200 });
+      if (valuesOf(records).includes("deadly")) continue;
+      await queue.settle(records, { type: "ack" });
+      done.push(...valuesOf(records));
+    }
+    expect(await queue.progress()).toEqual([{ startOffset: 4, lag: 0 }]);
+    expect(done).toEqual(["a", "b", "c"]);
+  },
+);
 
 test("a record waits for its dead letter's topic, across a crash; one too large leaves its headers", async () => {
   const queue = await Queue.of({ settings: { "auto.create.topics.enable": "false" } });
