@@ -110,3 +110,15 @@ test("the next reset begins a topic that a deletion left half set", async () => 
   must(await reset(queue));
   expect((await queue.values({ from: "latest" })).toSorted()).toEqual(["a", "b", "d"]);
 });
+
+test("deleting the offsets of one topic ends no lease and no delay in another", async () => {
+  const queue = await withBacklog(3);
+  const { broker, cluster } = queue;
+  must(await cluster.until(broker.topics.create({ name: "u", partitions: 1 })));
+  const [delayed, ...held] = await queue.lease({ topics: [topic, "u"] });
+  await queue.settle([delayed], { type: "nack", delayMs: 3_600_000 });
+  const { topicId } = broker.topics.named("u")!;
+  must(await cluster.until((await broker.shares()).deleteOffsets(groupId, [topicId])));
+  expect(await queue.values()).toEqual([]);
+  expect(await queue.settle(held, { type: "ack" })).toEqual(["ok", "ok", "ok"]);
+});

@@ -8,6 +8,7 @@ import type { Acknowledgement } from "../../shares/share-partition.ts";
 import type { Place } from "../../shares/state-machine.ts";
 import type { Calls } from "../../transport/calls.ts";
 import type { Isolation } from "../broker.ts";
+import type { Topic } from "../topics.ts";
 
 export const shareVerb = "shares";
 /** How long another node's answer to "acquire" is waited for, ms. */
@@ -148,6 +149,10 @@ export function returnsOfAll(
     return acks.length === 0 ? [] : { ...places[at], acks };
   });
   return { kind: "acknowledge", groupId, partitions, isAtomic: false };
+}
+
+export function placesOf({ state: { topicId }, partitions: length }: Topic): readonly Place[] {
+  return Array.from({ length }, (_, partition) => ({ topicId, partition }));
 }
 
 /** Names a share partition. */

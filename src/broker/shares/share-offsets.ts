@@ -1,7 +1,7 @@
 // Where share groups are, for administrators: seeing it, setting it, deleting it.
 //
-// Promise: offsets are changed only while the group has no members. Leases of workers without membership end with a change;
-// setting offsets leaves those of other partitions alone, for a mirror does it every few seconds.
+// Promise: offsets are changed only while the group has no members. Leases of workers without membership end with a change,
+// but only in its partitions: a mirror sets offsets every few seconds.
 
 import { doubted, refusalOf, refuse, type Done, type Refusal } from "../../errors.ts";
 import type { ShareConfigs } from "../../groups/share/share-configs.ts";
@@ -13,12 +13,15 @@ import type { ShareProgress, ShareVerbs } from "../shares.ts";
 import { deletedTopic, unknownPartition } from "../unknown-names.ts";
 import { endAtFirstLease, type KnownGroups, type KnownParts } from "./known-groups.ts";
 import { askState, begunTopics } from "./saved-state.ts";
+import { placesOf } from "./share-calls.ts";
 
 export interface OffsetsParts extends KnownParts, Pick<BrokerParts, "controller" | "sessions"> {
   readonly known: KnownGroups;
   /** Every node that can be reached drops what it has of the group, or of these partitions of it. */
   readonly forget: (groupId: string, places?: readonly Place[]) => Promise<void>;
 }
+
+type Step = StateRequest<"begin"> | StateRequest<"set"> | StateRequest<"delete">;
 
 export async function progress(
   parts: OffsetsParts,
@@ -96,7 +99,7 @@ async function beginAndSet(
   { from }: ShareConfigs,
 ): Promise<Done> {
   const begun = await begunTopics(parts, groupId);
-  const steps: (StateRequest<"begin"> | StateRequest<"set">)[] = [];
+  const steps: Step[] = [];
   for (const [topicId, own] of Map.groupBy(offsets, (one) => one.topicId)) {
     const topic = parts.topics.byId(topicId);
     if (topic === null || begun.has(topicId)) continue;
@@ -106,13 +109,10 @@ async function beginAndSet(
   }
   // Also of new topics: a lease may begin them first.
   steps.push({ kind: "set", groupId, offsets });
-  return await whileEmpty(parts, { groupId, places: offsets }, async () => {
-    for (const [at, step] of steps.entries()) {
-      const done = await askState<"begin" | "set">(parts, step);
-      if (!done.ok) return at === 0 ? done : doubted(done);
-    }
-    return { ok: true };
-  });
+  return (
+    (await refuseMembers(parts, groupId)) ??
+    (await change(parts, groupId, { steps, places: offsets }))
+  );
 }
 
 /** An offset beyond the end would pass over what is written until the group's next lease. */
@@ -129,20 +129,19 @@ async function withinLogs(parts: OffsetsParts, offsets: readonly StartOffset[]) 
   return within;
 }
 
-export function deleteOffsets(
+export async function deleteOffsets(
   parts: OffsetsParts,
   groupId: string,
   topicIds: readonly string[],
 ): Promise<Done> {
-  return whileEmpty(parts, { groupId }, async () => {
-    // The states show whether this node lags. Catching up each time would need the controller.
-    const saved = await savedStates(parts, groupId);
-    if (!saved.ok) return saved;
-    // The caller has named a topic, and may have meant this one's successor.
-    const former = topicIds.find((topicId) => parts.topics.byId(topicId) === null);
-    if (former !== undefined) return deletedTopic(former);
-    return await askState(parts, { kind: "delete", groupId, topicIds });
-  });
+  // The states show whether this node lags. Catching up each time would need the controller.
+  const saved = (await refuseMembers(parts, groupId)) ?? (await savedStates(parts, groupId));
+  if (!saved.ok) return saved;
+  // The caller has named a topic, and may have meant this one's successor.
+  const former = topicIds.find((topicId) => parts.topics.byId(topicId) === null);
+  if (former !== undefined) return deletedTopic(former);
+  const places = topicIds.flatMap((topicId) => placesOf(parts.topics.byId(topicId)!));
+  return await change(parts, groupId, { steps: [{ kind: "delete", groupId, topicIds }], places });
 }
 
 /** Of a group that is deleted. */
@@ -154,18 +153,28 @@ export async function deleteAllOffsets(parts: OffsetsParts, groupId: string): Pr
   return gone;
 }
 
-async function whileEmpty(
+/** Leases end also after a refusal: the change may have been written. */
+async function change(
   parts: OffsetsParts,
-  { groupId, places }: { readonly groupId: string; readonly places?: readonly Place[] },
-  change: () => Promise<Done>,
-) {
+  groupId: string,
+  { steps, places }: { readonly steps: readonly Step[]; readonly places: readonly Place[] },
+): Promise<Done> {
+  try {
+    for (const [at, step] of steps.entries()) {
+      const done = await askState<Step["kind"]>(parts, step);
+      if (!done.ok) return at === 0 ? done : doubted(done);
+    }
+    return { ok: true };
+  } finally {
+    await parts.forget(groupId, places);
+  }
+}
+
+async function refuseMembers(parts: OffsetsParts, groupId: string): Promise<Refusal | null> {
   const members = await membersOf(parts, groupId);
   if (typeof members !== "number") return members;
-  if (members > 0)
-    return refuse("non_empty_group", `Group ${groupId} has ${plural(members, "member")}`);
-  const changed = await change();
-  await parts.forget(groupId, places);
-  return changed;
+  if (members === 0) return null;
+  return refuse("non_empty_group", `Group ${groupId} has ${plural(members, "member")}`);
 }
 
 async function membersOf({ groups }: OffsetsParts, groupId: string): Promise<number | Refusal> {

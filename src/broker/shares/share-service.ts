@@ -32,7 +32,7 @@ import type { LedParts } from "./led-share.ts";
 import { LedShares } from "./led-shares.ts";
 import { RecordRoom } from "./record-room.ts";
 import { acknowledge, releaseAll } from "./settling.ts";
-import { asking, returnsOfAll } from "./share-calls.ts";
+import { asking, placesOf, returnsOfAll } from "./share-calls.ts";
 import type { Answer, AnyQuestion, Demand, Question } from "./share-calls.ts";
 import * as offsets from "./share-offsets.ts";
 import { Waits } from "./waits.ts";
@@ -302,10 +302,6 @@ const leaseIsOver = refuse(
 
 const partitionsOf = (topics: readonly Topic[]): number =>
   topics.reduce((sum, { partitions }) => sum + partitions, 0);
-
-function placesOf({ state: { topicId }, partitions: length }: Topic): readonly Place[] {
-  return Array.from({ length }, (_, partition) => ({ topicId, partition }));
-}
 
 function demandOf(
   configs: ShareConfigs,
