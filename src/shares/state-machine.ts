@@ -1,6 +1,6 @@
 // How far share groups are, as the machine of __share_group_state: partitions' leaders write, and their successors read.
 //
-//   begin    a group meets a topic: where it starts in every partition, in one batch
+//   begin    a group meets a topic: where it starts in every partition
 //   open     a leader takes a share partition over: a new state epoch, in its term
 //   write    what has happened there since; refused unless both are still the state's
 //
@@ -196,7 +196,8 @@ function decide(request: ShareStates["request"], at: At): Outcome {
         return { topicId, partition, startOffset };
       });
       const isNew = (place: Place) => at.states.get(nameOf({ groupId, ...place })) === undefined;
-      return set(groupId, offsets.filter(isNew), at);
+      // Partition 0 last, for it says that the topic is begun: thousands take several batches, and a successor may lack some.
+      return set(groupId, offsets.filter(isNew).toReversed(), at);
     }
     case "open":
       return open(request, at);

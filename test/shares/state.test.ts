@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { merged, type SavedProgress, type StateBatch } from "../../src/shares/state-batches.ts";
 import { shareStateMachine, type ShareStates } from "../../src/shares/state-machine.ts";
 import { Trial } from "../coordinator/trial.ts";
@@ -83,6 +83,21 @@ test("a partition that a recovery has set back is read again from where it ends"
   write(9, 2);
   expect(open(3, { isConfirmed: true, endOffset: 12 })).toMatchObject({
     state: { leaderEpoch: 3, startOffset: 7, stateBatches: [batch(9, 11)] },
+  });
+});
+
+test("a beginning whose last batch was not written is completed by the next one", () => {
+  const machine = shareStateMachine(new TrialTopics({}));
+  const decide = machine.decide.bind(machine);
+  spyOn(machine, "decide").mockImplementationOnce((...given) => ({
+    records: decide(...given).records!.slice(0, -1),
+  }));
+  const trial = new Trial(machine);
+  const beginning = { kind: "begin", ...place, startOffsets: [5, 6, 7] } as const;
+  trial.ask(beginning);
+  trial.ask(beginning);
+  expect(trial.ask({ kind: "describe", groupId: "g" }).answer).toMatchObject({
+    partitions: beginning.startOffsets.map((startOffset) => ({ startOffset })),
   });
 });
 
