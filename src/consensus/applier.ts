@@ -69,7 +69,8 @@ export class Applier {
   #unreadable = logIndex(0);
   #hasPassedOver = false;
   #willRetry = false;
-  #hasFailedRead = false;
+  /** Why the last load() failed; null: it did not. */
+  #failure: unknown = null;
 
   constructor(parts: ApplierParts) {
     this.#parts = parts;
@@ -99,9 +100,9 @@ export class Applier {
     return this.#hasPassedOver || isSaved;
   }
 
-  /** A load() is under way, or retryLater() has heard of a read error and none has ended well since. */
+  /** A load() is under way, or the last one failed and the next may not. Damage lasts, however often it is tried again. */
   get isLoading(): boolean {
-    return this.#loading !== null || this.#hasFailedRead;
+    return this.#failure === null ? this.#loading !== null : !isDamaged(this.#failure);
   }
 
   /** Committed entries, in order. Left alone while the machine is behind them: load() reads them from the journal. So it does
@@ -124,6 +125,7 @@ export class Applier {
     this.#generation += 1;
     this.#restored = false;
     this.#hasPassedOver = false;
+    if (isDamaged(this.#failure)) this.#failure = null;
   }
 
   /** Restores and replays until the machine has seen everything committed. Rejects as the journal's reads do. */
@@ -135,7 +137,6 @@ export class Applier {
 
   /** After a failed read, once for all who met it: on a quiet log nothing else would end a wait for the state. */
   retryLater(load: () => void): void {
-    this.#hasFailedRead = true;
     if (this.#willRetry) return;
     this.#willRetry = true;
     this.#parts.world.setTimer(retryMs, () => {
@@ -161,15 +162,20 @@ export class Applier {
   }
 
   async #load(): Promise<void> {
-    for (;;) {
-      if (this.#stopped !== null) throw this.#stopped;
-      // Once more where the log began anew meanwhile.
-      while (!this.#restored) await this.#restore();
-      if (this.loaded) break;
-      await this.#replayPage();
-      await nextTurn(this.#parts.world);
+    try {
+      for (;;) {
+        if (this.#stopped !== null) throw this.#stopped;
+        // Once more where the log began anew meanwhile.
+        while (!this.#restored) await this.#restore();
+        if (this.loaded) break;
+        await this.#replayPage();
+        await nextTurn(this.#parts.world);
+      }
+      this.#failure = null;
+    } catch (error) {
+      this.#failure = error;
+      throw error;
     }
-    this.#hasFailedRead = false;
   }
 
   /** From the newest durable state. Where that is lost: from the journal's copy of it, else from the log's start, if all of it

@@ -176,7 +176,7 @@ export interface Replica {
   readonly damaged: boolean;
   /** Damage keeps it from voting and following. The journal may not show why, as when its log has parted from its leader's. */
   readonly isHalted: boolean;
-  /** A load() is under way, or has met a read error and will be tried again. */
+  /** A load() is under way, or has met a read error and will be tried again. False once the last one has met damage. */
   readonly isLoading: boolean;
   readonly role: Role;
   /** True when this replica leads, its own no-op is applied, the state machine has seen everything before it, and the node knows the time. */

@@ -1,8 +1,10 @@
 // A replica that cannot load its state does not know what lies in the tier.
 
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { Fault } from "../../src/errors.ts";
 import { storageFault } from "../../src/journal/disk.ts";
 import { Reading } from "../../src/journal/reading.ts";
+import { OpenStateCopies } from "../../src/journal/state-copies.ts";
 import type { Machine } from "../simulation/controller/machine.ts";
 import { place, TieredSite } from "./tiered-site.ts";
 
@@ -111,3 +113,23 @@ test("who waits for a state that turns out damaged is served by the leader", () 
     asking.map(() => [expect.any(Number), [{ offset: 0 }, { offset: 0 }]]),
   );
 });
+
+test.each(["storage_failed", "storage_damaged"] as const)(
+  "an only replica whose state is lost for good tells an earliest offset that it serves, after %s",
+  (first) => {
+    using site = new TieredSite(1, 1, { "remote.storage.enable": "false" });
+    site.fill(30);
+    site.await(site.deleteBefore(site.broker, 40));
+    let fault = new Fault(first, "Cannot read");
+    using _state = beforeStateReads(site, () => Promise.reject(fault));
+    using _copy = spyOn(OpenStateCopies.prototype, "read").mockResolvedValue(null);
+    site.restartAll();
+    site.await(site.read(site.broker, 50));
+    site.offset("earliest");
+    fault = new Fault("storage_damaged", "Cannot read");
+    // Each committed read tries to load the state once more.
+    const reading = site.read(site.broker, 0, { isolation: "committed" });
+    expect(site.offset("earliest")).toBe(40);
+    site.await(reading);
+  },
+);
