@@ -1,6 +1,6 @@
 // Segments that were missing when a loss was accepted. New records have taken their places in the logs: put back, they would hide those.
 //
-//   salvage      absentSegments() --> the journal is rewritten --> noteGivenUp(), in the new catalogue
+//   salvage      absentSegments() --> a new catalogue: noteAbsent() --> the journal is rewritten --> noteAbsent(), all given up
 //   put back     segments/0000000123-0.db --> segments/0000000123-0.db.given-up, which nobody reads
 //
 // Promise: no such file is deleted, and none that the catalogue has entered is touched. They are told by their names, and only the
@@ -12,18 +12,27 @@ import { openCatalogue, type Catalogue } from "./catalogue.ts";
 import { syncFolder } from "./file-sync.ts";
 import { LibsqlFiles } from "./segment-folder.ts";
 
-/** Names that the catalogue knows or has missed, and the folder of segments lacks. Throws as the file system does. */
-export function absentSegments(folder: string, catalogue: Catalogue): string[] {
-  const found = new Set(new LibsqlFiles(folder).list());
-  return catalogue.names().filter((name) => !found.has(name));
+interface AbsentSegments {
+  /** That the catalogue knows or has missed, and the folder of segments lacks. */
+  readonly names: readonly string[];
+  /** Those of them without which the journal has gone on. The others are still welcome. */
+  readonly givenUp: readonly string[];
 }
 
-/** Once the journal goes on without them, not sooner: until then they are welcome. Throws storage_full or storage_failed. */
-export function noteGivenUp(cataloguePath: string, names: readonly string[]): void {
+/** Throws as the file system does. */
+export function absentSegments(folder: string, catalogue: Catalogue): AbsentSegments {
+  const found = new Set(new LibsqlFiles(folder).list());
+  const names = catalogue.names().filter((name) => !found.has(name));
+  return { names, givenUp: catalogue.givenUp() };
+}
+
+/** Throws storage_full or storage_failed. */
+export function noteAbsent(cataloguePath: string, { names, givenUp }: AbsentSegments): void {
   if (names.length === 0) return;
   const catalogue = openCatalogue(cataloguePath);
   try {
-    catalogue.giveUp(names);
+    catalogue.miss(names);
+    catalogue.giveUp(givenUp);
   } finally {
     catalogue.close();
   }

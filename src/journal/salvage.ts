@@ -94,6 +94,8 @@ export interface SalvageParts {
   readonly metadataCopy?: StateCopy | null;
   /** The catalogue of the last run, which knows what had been deleted. It is closed here. */
   readonly lastCatalogue?: Catalogue;
+  /** Its file was deleted, and the journal is not usable yet. */
+  readonly onCatalogueGone?: () => void;
   /** False for a log whose entries make up a state that is wanted: all that is left of it counts, also if it had been cut off. */
   readonly holdsRecords?: (logId: string) => boolean;
   /** Asked for each log that holds records: a better state, at its end or behind it. Null: there is none. */
@@ -159,6 +161,7 @@ export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, 
   }
   // It has forgotten what died by rows that are lost now, and is made again from the segments.
   await disk.remove(["catalogue.db", "catalogue.db-wal", "catalogue.db-shm"]);
+  parts.onCatalogueGone?.();
   // A gap in the numbers keeps the journal closed while the new file is empty.
   const nextFile = Math.max(lastSealed(names), ...flat.map((name) => walNumber(name)!)) + 3;
   const wal = new Wal(

@@ -29,7 +29,7 @@ import { Fault, isDamaged } from "../errors.ts";
 import { openCatalogue } from "../journal/catalogue.ts";
 import { segmentsName } from "../journal/disk.ts";
 import { openFlatFile } from "../journal/flat-file.ts";
-import { absentSegments, noteGivenUp, setAsideGivenUp } from "../journal/given-up-segments.ts";
+import { absentSegments, noteAbsent, setAsideGivenUp } from "../journal/given-up-segments.ts";
 import type { Journal } from "../journal/journal.ts";
 import { recover } from "../journal/recovery.ts";
 import { salvage, type SalvageParts } from "../journal/salvage.ts";
@@ -272,6 +272,8 @@ async function salvageLogs(
     metadataLogId: controllerLogId,
     logIds: places.keys(),
     lastCatalogue,
+    // For the next salvage, should this one break off.
+    onCatalogueGone: () => noteAbsent(cataloguePath, absent),
     holdsRecords: (logId) =>
       isKept(logId) && places.has(logId) && !isInternalTopic(places.get(logId)!.topic),
     findState: async (remains) => {
@@ -295,7 +297,7 @@ async function salvageLogs(
     };
     log.write("warn", "Records may be lost", facts);
   }
-  noteGivenUp(cataloguePath, absent);
+  noteAbsent(cataloguePath, { ...absent, givenUp: absent.names });
 }
 
 async function giveUpCommands(

@@ -1,7 +1,7 @@
 // A node that runs alone loses the flat file which tells why older entries are gone: they were deleted, or tiered.
 
 import { Database } from "bun:sqlite";
-import { afterAll, expect, setDefaultTimeout, test as serial } from "bun:test";
+import { afterAll, expect, setDefaultTimeout, spyOn, test as serial } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { cpSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
 import { renameSync, rmSync, writeFileSync } from "node:fs";
@@ -13,6 +13,7 @@ import { eachHead } from "../../src/journal/flat-source.ts";
 import { pageBytes } from "../../src/journal/page-reader.ts";
 import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
 import { verifyFolder } from "../../src/journal/verify.ts";
+import { Wal } from "../../src/journal/wal.ts";
 import { startNode, type RunningNode } from "../../src/node/node.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
 import type { TierObject } from "../../src/partition/tier-manifest.ts";
@@ -176,10 +177,12 @@ test("the records before a segment that is lost are not taken for deleted", asyn
   });
 });
 
-test.each([
-  ["a usual start", false],
-  ["a second loss", true],
-])("a segment that is put back after the loss hides no record at %s", async (_, acceptLoss) => {
+serial.each([
+  ["a usual start", { acceptLoss: false, breaksOff: false }],
+  ["a second loss", { acceptLoss: true, breaksOff: false }],
+  ["a usual start, though a salvage broke off", { acceptLoss: false, breaksOff: true }],
+])("a segment that is put back after the loss hides no record at %s", async (_, how) => {
+  const { acceptLoss, breaksOff } = how;
   const site = new Site();
   await site.live(({ broker }) => broker.topics.create({ name: "t", partitions: 1, configs: {} }));
   for (const count of [2, 1, 1, 3]) await site.live((node) => write(node, count));
@@ -188,6 +191,11 @@ test.each([
   const away = new LibsqlFiles(folder).list().slice(-3);
   for (const name of away) renameSync(join(folder, `${name}.db`), join(site.dir, name));
   site.loseNewest();
+  if (breaksOff) {
+    using _full = spyOn(Wal.prototype, "begin").mockRejectedValue(new Error("no room"));
+    const start = site.live(() => Promise.resolve(), { acceptLoss: true });
+    expect(await start.catch(String)).toContain("no room");
+  }
   await site.live((node) => write(node, 3), { acceptLoss: true });
   await site.live(() => Promise.resolve());
   for (const name of away) renameSync(join(site.dir, name), join(folder, `${name}.db`));
