@@ -122,16 +122,24 @@ test("all that an app makes is restricted, and what is there stays as it is", as
   expect([named, ...Object.values(made)]).toEqual(["us", "eu", "eu", "eu", "eu", "eu"]);
 });
 
-test("so are a sink's dead letters", async () => {
+test("so are a sink's dead letters, also when their topic is deleted under it", async () => {
   await make("bills", "eu");
   await connectAt(cluster.url).put("bills", {
     "connector.class": "picky",
     topics: "bills",
     file: "bills",
+    "value.converter": "json",
     "errors.tolerance": "all",
     "errors.deadletterqueue.topic.name": "unpaid",
   });
   expect(await onlyOf("unpaid", 1)).toEqual({ unpaid: "eu" });
+  await client.admin.deleteTopic("unpaid");
+  await client.send("bills", { value: new Uint8Array([123]) });
+  expect(await onlyOf("unpaid", 1)).toEqual({ unpaid: "eu" });
+  await eventually(
+    () => cluster.read("unpaid"),
+    ({ length }) => length > 0,
+  );
 });
 
 test("who may only read a topic is told its restriction, and no config", async () => {

@@ -7,6 +7,7 @@
 // commits up to that record first: its next tries repeat nothing, and whoever moves the offset past it loses nothing else.
 
 import type { AtomicRecord, Fence, Topic } from "../../../edge/client/client.ts";
+import { lacksTopic } from "../../jobs/client-errors.ts";
 import { topicOrNew } from "../../jobs/derived-topics.ts";
 import type { Task } from "../../jobs/task.ts";
 import { portions } from "../../portions.ts";
@@ -43,7 +44,8 @@ export class SinkSession {
   /** Behind what was handed to the sink, and as the group has them; by placeOf(). */
   readonly #delivered = new Map<string, SinkPartition>();
   readonly #committed = new Map<string, number>();
-  #shape = "";
+  /** Those that it reads, as they were at its start. */
+  #topics: readonly Topic[] = [];
   #lookAt = 0;
   #renewAt = 0;
 
@@ -60,11 +62,8 @@ export class SinkSession {
     const { module, context } = this.#instance;
     const fence = await this.#task.raiseFence();
     const { rewinds } = await new StoredOffsets(client, spec.name).read();
-    const topics = await this.#look();
-    const partitions = [
-      ...(await this.#assign(topics)),
-      ...(await this.#assignDeadLetters(topics)),
-    ];
+    this.#topics = await this.#look();
+    const partitions = [...(await this.#assign()), ...(await this.#assignDeadLetters())];
     // Else each try would begin at a later end.
     if (this.#settings["consumer.override.auto.offset.reset"] === "latest") {
       this.#reach(partitions.filter(({ offset, end }) => offset === end));
@@ -93,7 +92,7 @@ export class SinkSession {
   async #deliverAll(writer: SinkWriter, places: readonly Place[], fence: Fence): Promise<void> {
     const { client, world, signal } = this.#task;
     const [instance, settings, progress] = [this.#instance, this.#settings, this.#progress];
-    const bury = (letters: readonly AtomicRecord[]) => client.atomically(letters, { fence });
+    const bury = (letters: readonly AtomicRecord[]) => this.#bury(letters, fence);
     const delivery = new Delivery({ instance, settings, progress, writer, bury });
     const spans = Map.groupBy(places, ({ topic }) => topic).values();
     const reader = new SinkReader(client, spans, settings["consumer.override.max.poll.records"]);
@@ -182,30 +181,19 @@ export class SinkSession {
     });
   }
 
-  async #assign(topics: readonly Topic[]): Promise<Place[]> {
-    this.#shape = shapeOf(topics);
+  async #assign(): Promise<Place[]> {
     const reset = this.#settings["consumer.override.auto.offset.reset"];
     const { module, context } = this.#instance;
     const mayLackEnds = module.needsEnds !== true;
-    return await assign(this.#task.client, context, { topics, reset, mayLackEnds });
+    return await assign(this.#task.client, context, { topics: this.#topics, reset, mayLackEnds });
   }
 
   /** Makes their topic, and finds those that somebody wants tried again. */
-  async #assignDeadLetters(inputs: readonly Topic[]): Promise<Place[]> {
+  async #assignDeadLetters(): Promise<Place[]> {
     const { client, spec } = this.#task;
     const name = this.#settings["errors.deadletterqueue.topic.name"];
     if (name === null) return [];
-    const replicationFactor =
-      this.#settings["errors.deadletterqueue.topic.replication.factor"] ?? 0;
-    const configs = {
-      "max.message.bytes": String(deadLetterBytesMax),
-      "message.timestamp.after.max.ms": String(Number.MAX_SAFE_INTEGER),
-    };
-    const topic = await topicOrNew(client, name, {
-      configs,
-      inputs: inputs.map((input) => input.name),
-      ...(replicationFactor > 0 && { replicationFactor }),
-    });
+    const topic = await this.#makeDeadLetters(name);
     const { retryEnds } = spec.config;
     if (retryEnds === undefined) return [];
     const of = { topics: [topic], reset: "earliest" } as const;
@@ -219,9 +207,36 @@ export class SinkSession {
     return places.filter(({ offset, until, end }) => offset < until && until <= end);
   }
 
+  /** Their topic may have been deleted. One that a commit made anew would have the cluster's defaults, and lie anywhere. */
+  async #bury(letters: readonly AtomicRecord[], fence: Fence): Promise<void> {
+    const { client } = this.#task;
+    const write = () => client.atomically(letters, { fence, createTopics: false });
+    try {
+      await write();
+    } catch (thrown) {
+      if (!lacksTopic(thrown)) throw thrown;
+      await this.#makeDeadLetters(letters[0].topic);
+      await write();
+    }
+  }
+
+  #makeDeadLetters(name: string): Promise<Topic> {
+    const replicationFactor =
+      this.#settings["errors.deadletterqueue.topic.replication.factor"] ?? 0;
+    const configs = {
+      "max.message.bytes": String(deadLetterBytesMax),
+      "message.timestamp.after.max.ms": String(Number.MAX_SAFE_INTEGER),
+    };
+    return topicOrNew(this.#task.client, name, {
+      configs,
+      inputs: this.#topics.map((input) => input.name),
+      ...(replicationFactor > 0 && { replicationFactor }),
+    });
+  }
+
   async #haveTopicsChanged(): Promise<boolean> {
     if (this.#task.world.monotonic() < this.#lookAt) return false;
-    return shapeOf(await this.#look()) !== this.#shape;
+    return shapeOf(await this.#look()) !== shapeOf(this.#topics);
   }
 
   async #look() {
