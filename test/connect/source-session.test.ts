@@ -40,3 +40,20 @@ test("an offset is committed as it was yielded, though the source goes on changi
   expect(await broker.read("out")).toHaveLength(1);
   expect((await new StoredOffsets(client, "s").read()).offsetOf()).toEqual({ read: 1 });
 });
+
+test("offsets are read to the leader's end, not to the one that a lagging replica's history tells", async () => {
+  await using broker = await startBroker();
+  const client = connect(broker.url);
+  const stored = new StoredOffsets(client, "s");
+  for (const count of [1, 2, 3]) await client.atomically([stored.record("rewinds", count)]);
+  const read = client.read.bind(client);
+  const page = (...[topic, how]: Parameters<typeof read>) => read(topic, { ...how, maxRecords: 1 });
+  using _ = spyOn(client, "read")
+    .mockImplementation(page)
+    .mockImplementationOnce(async (topic, how) => {
+      const first = await page(topic, how);
+      const partitions = first.partitions.map((one) => ({ ...one, highWatermark: 2 }));
+      return { ...first, partitions, ageMs: 200 };
+    });
+  expect((await stored.read()).rewinds).toBe(3);
+});

@@ -115,7 +115,8 @@ export class StoredOffsets {
           );
       }
       this.#from = { cursor: page.cursor };
-      end ??= page.partitions[0].highWatermark;
+      // Among regions, a page of history tells the end of a replica that may lag.
+      if (page.ageMs === undefined) end ??= page.partitions[0].highWatermark;
       next = page.partitions[0].nextOffset;
     }
     return this;
