@@ -44,3 +44,21 @@ test("consume --consistency is sent with each read, and an old answer is told", 
   expect(levels).toEqual(["local"]);
   expect((await runLine(line)).err).toContain("--until-end");
 }, 30_000);
+
+test("consume --until-end reads to where `latest` stood, though that page tells a lagging replica's end", async () => {
+  using door = Bun.serve({
+    port: 0,
+    hostname: "127.0.0.1",
+    fetch(request) {
+      const query = new URL(request.url).searchParams;
+      const isLatest = query.get("from") === "latest";
+      const offset = isLatest ? 3 : Number(query.get("cursor") ?? 0);
+      const record = { partition: 0, offset, timestamp: 0, key: null, value: `v${offset}` };
+      const nextOffset = isLatest ? 3 : offset + 1;
+      const partitions = [{ partition: 0, nextOffset, highWatermark: 2, logStartOffset: 0 }];
+      const records = isLatest ? [] : [{ ...record, headers: [] }];
+      return Response.json({ records, cursor: String(nextOffset), partitions });
+    },
+  });
+  expect((await runLine(`consume t --until-end --url ${door.url.origin}`)).out).toContain("v2");
+}, 30_000);

@@ -249,17 +249,12 @@ export class InputTopic {
       offset: Math.max(0, readOffset),
     }));
     try {
-      const page = await withDeadline(
-        world,
-        { ms: how.waitMs + ms, signal: how.signal },
-        (signal) =>
-          client.read(this.name, {
-            from: { cursor: new CursorWriter(this.#topicId!, "some").write(positions) },
-            ...size,
-            waitMs: how.waitMs,
-            signal,
-          }),
-      );
+      const deadline = { ms: how.waitMs + ms, signal: how.signal };
+      const page = await withDeadline(world, deadline, async (signal) => {
+        const from = { cursor: new CursorWriter(this.#topicId!, "some").write(positions) };
+        const read = await client.read(this.name, { from, ...size, waitMs: how.waitMs, signal });
+        return read.ageMs === undefined ? read : await this.#withLeadersEnds(read, wanted, signal);
+      });
       if (how.waitMs === 0 && !page.partitions.every(isAtEnd))
         this.#size.fit({ bytes, ms: world.monotonic() - askedAt });
       const records = page.records.map((record) => timedOf(this.name, record));
@@ -274,6 +269,27 @@ export class InputTopic {
       if (!hasCode(error, "offset_out_of_range")) throw error;
       this.#goOnAtStart(error as RivuletError);
     }
+  }
+
+  /** Among regions a page of history tells the ends of replicas, which may lag or be new. The leaders are asked where something
+   *  hangs on that: for a partition's first end, and where it seems to be reached. */
+  async #withLeadersEnds(page: Page, wanted: readonly InputPartition[], signal: AbortSignal) {
+    const known = new Map(wanted.map(({ partition, endOffset }) => [partition, endOffset]));
+    const doubted = page.partitions.flatMap((one) => {
+      const end = known.get(one.partition)!;
+      return end < 0 || (isAtEnd(one) && one.nextOffset >= end) ? one.partition : [];
+    });
+    if (doubted.length === 0) return page;
+    const how = { from: "latest", partitions: doubted, maxRecords: 1, signal } as const;
+    const latest = await this.#around.client.read(this.name, how);
+    const ends = new Map(latest.partitions.map((one) => [one.partition, one]));
+    const partitions = page.partitions.map((one) => {
+      const end = ends.get(one.partition);
+      if (end === undefined) return one;
+      const highWatermark = Math.max(end.highWatermark, end.nextOffset);
+      return { ...one, highWatermark, lastStableOffset: end.nextOffset };
+    });
+    return { ...page, partitions };
   }
 
   /** Of a page for so many partitions. One of them may get all of it. */
