@@ -36,6 +36,8 @@ export interface ReadRequest {
   readonly positions: readonly Position[];
   /** Partitions made later belong to the cursor too. */
   readonly all: boolean;
+  /** It begins where the logs end, which its caller may have come to learn: so it does not begin with history. */
+  readonly isFromEnd: boolean;
   readonly as: ShownAs;
   readonly decode?: boolean | undefined;
   readonly filter: RecordFilter | null;
@@ -75,7 +77,7 @@ export class ReadAnswer {
   /** Where the log ended at the beginning: a reader that is slower than the writers comes to an end too. */
   #ends: ReadonlyMap<number, number> | null = null;
   /** Whose ends they are. "due": those of this region's replicas are reached, and the next page asks the leaders. */
-  #endsBy: "replicas" | "due" | "leaders" = "replicas";
+  #endsBy: "replicas" | "due" | "leaders";
   #count = 0;
   #bytes = 0;
   #scannedBytes = 0;
@@ -93,6 +95,7 @@ export class ReadAnswer {
     this.#call = call;
     this.#request = request;
     this.#positions = request.positions;
+    this.#endsBy = request.isFromEnd ? "due" : "replicas";
     this.#cursors = new CursorWriter(view.topicId, all ? "all" : "some", filter?.sum);
     this.wait = new LongPoll(call, waitMs);
   }
@@ -169,7 +172,7 @@ export class ReadAnswer {
       if (!page.ok) return page;
       const lapsed = this.#call.lapsed();
       if (lapsed !== null) return lapsed;
-      this.#parts = page.parts;
+      this.#parts = page.historyAgeMs === undefined ? page.parts : withEndsOf(this.#parts, page);
       this.#positions = positionsOf(page);
       this.#count += page.records.length;
       this.#bytes += page.bytes;
@@ -289,6 +292,18 @@ export class ReadAnswer {
     const problem = JSON.stringify(problemOf(refusal, this.#call.context.requestId));
     return `{"error":${problem},"cursor":"${this.cursor}"}\n`;
   }
+}
+
+/** The head has told whose ends the answer has: a replica that takes over on the way must not put its own in their place. */
+function withEndsOf(before: readonly PagePart[], { parts }: Page): readonly PagePart[] {
+  return parts.map((part, i) => {
+    const { end, highWatermark } = before.at(i) ?? part;
+    return {
+      ...part,
+      end: Math.max(end, part.end),
+      highWatermark: Math.max(highWatermark, part.highWatermark),
+    };
+  });
 }
 
 const abandoned = refuse(

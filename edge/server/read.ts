@@ -234,6 +234,7 @@ function readForwards(
     view,
     positions: start.positions,
     all: start.all,
+    isFromEnd: query.from === "latest",
     as,
     decode: query.decode,
     filter,

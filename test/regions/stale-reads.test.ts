@@ -6,7 +6,7 @@ import "../../src/transactions/machine.ts";
 import type { PartitionBounds } from "../../src/broker/broker.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { mediaTypes } from "../../edge/contract/names.ts";
-import { at, openDoors } from "./doors.ts";
+import { at, openDoors, tripMs } from "./doors.ts";
 
 setDefaultTimeout(60_000);
 const records = "GET /v1/topics/t/records";
@@ -22,6 +22,45 @@ test("a page that ends with the replica's last record and a marker is no history
   expect(json["partitions"]).toMatchObject([{ nextOffset: 3, highWatermark: 4 }]);
   expect((await ask(2, "GET /v1/topics/t/offsets?at=latest", at("local"))).age).not.toBeNull();
   expect((await ask(2, "GET /v1/topics/t", at("local"))).age).toBeNull();
+});
+
+test("an answer that began at the leader keeps its end when the replica takes over half way", async () => {
+  const { ask, doors, write, world, cluster } = await openDoors();
+  await ask(1, "PATCH /v1/topics/t/configs", {}, { "compression.type": "uncompressed" });
+  await world.run(500);
+  cluster.node(2).diskMs.append = 3_000;
+  await write(10, { value: "x".repeat(60_000) });
+  cluster.node(2).diskMs.append = 600_000;
+  await write(1);
+  const request = new Request("http://localhost/v1/topics/t/records?offset=0&maxRecords=4");
+  const answer = await cluster.until(Promise.resolve(doors[1].fetch(request)));
+  expect(answer.headers.get("rivulet-age-ms")).toBeNull();
+  await world.run(3_000);
+  expect(await cluster.until(answer.json())).toMatchObject({
+    partitions: [{ nextOffset: 4, highWatermark: 11 }],
+  });
+});
+
+test("a page from `latest` tells the leaders' ends, however much is written meanwhile", async () => {
+  const { ask, begin, write, world, cluster } = await openDoors(2);
+  const place = { topic: "t", partition: 1 };
+  await cluster.until(cluster.broker(1).cluster.transferLeadership(place, 3));
+  await world.run(1_000);
+  await ask(4, records);
+  cluster.network.clog(3, 2);
+  await write(2, { partition: 1 });
+  cluster.network.delay(3, 4, { minMs: 500, maxMs: 500 });
+  const reading = begin(4, `${records}?from=latest&maxRecords=1`);
+  await world.run(tripMs);
+  await write(3);
+  const { json, age } = await cluster.until(reading);
+  expect([json["partitions"], age]).toMatchObject([
+    [
+      { nextOffset: 1, highWatermark: 3 },
+      { nextOffset: 2, highWatermark: 2 },
+    ],
+    null,
+  ]);
 });
 
 test("at a node whose disk hangs, polls and strict reads go to the leader", async () => {
