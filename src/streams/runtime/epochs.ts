@@ -25,7 +25,10 @@ export interface Processing extends Pick<AppSettings, "changes" | "time" | "idle
 export interface EpochsOptions
   extends
     Processing,
-    Pick<InputsOptions, "client" | "world" | "signal" | "warn" | "shard" | "shards" | "readAgain"> {
+    Pick<
+      InputsOptions,
+      "client" | "world" | "signal" | "warn" | "shard" | "shards" | "readAgain" | "until"
+    > {
   readonly store: Store;
   readonly start: Pick<EpochEnd, "inputs" | "awaited" | "heard">;
   readonly repartitionTopic?: TopologyOptions["repartitionTopic"];

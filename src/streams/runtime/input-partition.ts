@@ -42,7 +42,7 @@ export class InputPartition {
   isOutOfReach = false;
   /** Since when records of other topics wait for it to come into reach; monotonic ms. */
   awaitedSince: number | null = null;
-  /** The farthest end of committed records that an answer has told; -1: none has come. */
+  /** Where committed records ended at the last answer; -1: none has come. */
   endOffset = -1;
   /** The highest time of a record that was taken, ms; -1: none was. */
   time: number;
@@ -99,12 +99,11 @@ export class InputPartition {
       this.queuedBytes = this.#queue.reduce((sum, record) => sum + bytesOf(record), 0);
       [this.arrivedTick, this.quietSince] = [at.tick, Infinity];
     }
-    [this.readOffset, this.endOffset] = [nextOffset, Math.max(this.endOffset, lastStableOffset)];
-    const isBehind = nextOffset < this.endOffset;
-    this.endSeenTick = isBehind ? -1 : Math.max(at.askedTick, this.endSeenTick);
+    [this.readOffset, this.endOffset] = [nextOffset, lastStableOffset];
+    this.endSeenTick =
+      nextOffset < lastStableOffset ? -1 : Math.max(at.askedTick, this.endSeenTick);
     // A transaction that is open here may show in other partitions already, and would make its own records late.
-    this.quietSince =
-      isBehind || nextOffset < highWatermark ? Infinity : Math.min(this.quietSince, at.now);
+    this.quietSince = nextOffset < highWatermark ? Infinity : Math.min(this.quietSince, at.now);
     this.group.changed();
   }
 

@@ -56,6 +56,8 @@ export interface TopicChoice {
   readonly position: TopicPosition | undefined;
   /** It begins at the log's start though it has a position. */
   readonly readsAgain: boolean;
+  /** Its reader stops at the first `endOffset` of each partition. */
+  readonly needsFirstEnds?: boolean;
   readonly isOwn: (partition: number) => boolean;
   /** Sees each page before it is queued, and may set the times of its records. */
   readonly prepare: (records: readonly TimedRecord[]) => Promise<void>;
@@ -271,23 +273,24 @@ export class InputTopic {
     }
   }
 
-  /** Among regions a page of history tells the ends of replicas, which may lag or be new. The leaders are asked where something
-   *  hangs on that: for a partition's first end, and where it seems to be reached. */
+  /** Among regions a page of history tells the ends of replicas, which may lag or be new. So it lowers no end, and the leaders are
+   *  asked where one seems to be reached. A backlog is read without them, as in a cut, unless its first end is needed. */
   async #withLeadersEnds(page: Page, wanted: readonly InputPartition[], signal: AbortSignal) {
     const known = new Map(wanted.map(({ partition, endOffset }) => [partition, endOffset]));
     const doubted = page.partitions.flatMap((one) => {
       const end = known.get(one.partition)!;
-      return end < 0 || (isAtEnd(one) && one.nextOffset >= end) ? one.partition : [];
+      const isNeeded = end < 0 && this.#choice.needsFirstEnds;
+      return isNeeded || (isAtEnd(one) && one.nextOffset >= end) ? one.partition : [];
     });
-    if (doubted.length === 0) return page;
     const how = { from: "latest", partitions: doubted, maxRecords: 1, signal } as const;
-    const latest = await this.#around.client.read(this.name, how);
-    const ends = new Map(latest.partitions.map((one) => [one.partition, one]));
+    const latest = doubted.length === 0 ? null : await this.#around.client.read(this.name, how);
+    const ends = new Map(latest?.partitions.map((one) => [one.partition, one]));
     const partitions = page.partitions.map((one) => {
-      const end = ends.get(one.partition);
-      if (end === undefined) return one;
-      const highWatermark = Math.max(end.highWatermark, end.nextOffset);
-      return { ...one, highWatermark, lastStableOffset: end.nextOffset };
+      const told = ends.get(one.partition);
+      const own = one.lastStableOffset ?? one.highWatermark;
+      const end = told?.nextOffset ?? Math.max(own, known.get(one.partition)!);
+      const highWatermark = Math.max(end, (told ?? one).highWatermark);
+      return { ...one, highWatermark, lastStableOffset: end };
     });
     return { ...page, partitions };
   }

@@ -36,6 +36,8 @@ export interface InputsOptions {
   readonly readAgain?: readonly string[] | undefined;
   /** Where a source without a position begins. */
   readonly from: (topic: string) => "earliest" | "latest";
+  /** "end": the reader stops where the partitions end at their first answers. */
+  readonly until?: "end" | undefined;
   readonly shard: number;
   readonly shards: number;
 }
@@ -199,6 +201,7 @@ export class Inputs {
         from: sources.length === 0 || isGlobal ? "earliest" : from(name),
         position: Object.hasOwn(positions, name) ? positions[name] : undefined,
         readsAgain: this.#options.readAgain?.includes(name) === true,
+        needsFirstEnds: this.#options.until === "end",
         isOwn: (partition) => isGlobal || partition % shards === shard,
         prepare: (records) =>
           prepare(records, { sources, registry, timeMax: world.now() + aheadMsMax }),
