@@ -62,6 +62,11 @@ export class SimulatedDisk implements Disk {
     this.#faults.push({ verb, code });
   }
 
+  /** Asked for by failNext(), and not met yet. */
+  get failuresLeft(): number {
+    return this.#faults.length;
+  }
+
   /** Failures that were asked for and have not happened yet never will. */
   forgetFailures(): void {
     this.#faults.length = 0;

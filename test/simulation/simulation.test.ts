@@ -19,6 +19,10 @@ describe("one simulated node", () => {
     patienceMs,
   );
 
+  test("answers again when seven full disks in a row are over: seed 7730563", async () => {
+    expect(await simulate({ seed: 7_730_563, loadMs: 5_000 })).toMatchObject({ faults: 7 });
+  });
+
   test("the same seed gives the same trace", async () => {
     const first = await simulate({ seed: 7, loadMs: 2_000 });
     const second = await simulate({ seed: 7, loadMs: 2_000 });

@@ -26,8 +26,7 @@ import { readState } from "../journal/states.ts";
 
 const logs = 3;
 const clients = 6;
-/** A full disk is tried again once a second, and several planted faults may wait for the next tries. */
-const calmMs = 5_000;
+const calmMsMin = 5_000;
 
 export interface SimulationResult {
   readonly seed: number;
@@ -144,8 +143,10 @@ class Simulation {
     if (this.#storage.needsRestart) await this.#restart("crash");
   }
 
-  /** Without further faults everybody is answered: a stopped disk looks for room every second. */
+  /** Without further faults everybody is answered: a stopped disk looks for room every second, and each look meets one
+   *  of the faults that were planted meanwhile. */
   async #calm(): Promise<void> {
+    const calmMs = Math.max(calmMsMin, (this.#storage.faultsLeft + 1) * 1_000 + 500);
     await this.#world.run(calmMs);
     this.#throwFailure();
     for (const { waitingSince } of this.#clients) {

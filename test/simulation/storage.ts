@@ -34,6 +34,10 @@ export class SimulatedStorage {
     return this.#broken && this.#journal?.health().state === "failed";
   }
 
+  get faultsLeft(): number {
+    return this.#store.disk.failuresLeft;
+  }
+
   async open(): Promise<Journal> {
     this.slabs = createSlabPool();
     this.#journal = await openJournal({
