@@ -37,7 +37,7 @@ export interface Slot {
   terms: Terms | null;
   /** Hash of its key; null: it has none; undefined: nobody has looked. */
   key: number | null | undefined;
-  /** Its last holder has gone or fallen silent, perhaps because of a record. Not saved. */
+  /** Its last holder has gone or fallen silent, perhaps because of a record. Not saved: a successor assumes it. */
   wasAbandoned: boolean;
   /** While archiving. */
   letter: { readonly topic: string; readonly reason: string } | null;
@@ -133,11 +133,6 @@ export class SharePartition {
   /** No lease or delay ends before; monotonic, ms. */
   get nextDue(): number {
     return this.#nextDue;
-  }
-
-  /** A record is to come alone, which the saved state does not tell. Cost: a walk over the slots. */
-  get hasSuspects(): boolean {
-    return this.#slots.values().some((slot) => slot.terms !== null && comesAlone(slot, slot.terms));
   }
 
   get hasChanges(): boolean {
@@ -320,6 +315,7 @@ export class SharePartition {
 
   #restore(slot: Slot, batch: StateBatch): void {
     slot.count = batch.deliveryCount;
+    slot.wasAbandoned = true;
     if (batch.deliveryState !== deliveryStates.archiving) return;
     this.#become(slot, "archiving");
     slot.letter = { topic: batch.deadLetterTopic, reason: batch.reason };

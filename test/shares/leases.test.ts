@@ -89,15 +89,16 @@ test("what is rejected or delivered too often becomes a dead letter, with the re
   expect(await queue.progress()).toEqual([{ startOffset: 2, lag: 0 }]);
 });
 
-test.each([0, 15])(
-  "a record that kills its workers is given up without those that were leased with it, %d minutes between leases",
-  async (minutes) => {
+test.each(["nothing", "a pause", "a restart"])(
+  "a record that kills its workers is given up without those that were leased with it, with %s between leases",
+  async (between) => {
     const queue = await Queue.of();
     await queue.send(["a", "deadly", "b", "c"]);
     const done: string[] = [];
     for (let round = 0; round < 10; round += 1) {
-      if (minutes > 0) await queue.pass(minutes * 60_000);
-      const records = await queue.lease({ leaseMs: 100, waitMs: 200 });
+      if (between !== "nothing") await queue.pass(between === "a pause" ? 15 * 60_000 : 1_000);
+      if (between === "a restart") await queue.restartAll();
+      const records = await queue.lease({ leaseMs: 100, waitMs: 5_000 });
       if (valuesOf(records).includes("deadly")) continue;
       await queue.settle(records, { type: "ack" });
       done.push(...valuesOf(records));

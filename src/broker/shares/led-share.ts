@@ -216,7 +216,7 @@ export class LedShare {
     const isBusy = this.#timer !== null || this.#isWritingLetters || !this.#writer.isIdle;
     if (this.#wasUsed || isBusy) this.#wasUsed = false;
     else if (this.#interested.size > 0) this.#tellAll();
-    else if (!this.#partition.hasSuspects) this.drop();
+    else this.drop();
   }
 
   /** Every lease is over. Idempotent. */
