@@ -122,7 +122,19 @@ test("all that an app makes is restricted, and what is there stays as it is", as
   expect([named, ...Object.values(made)]).toEqual(["us", "eu", "eu", "eu", "eu", "eu"]);
 });
 
-test("so are a sink's dead letters, also when their topic is deleted under it", async () => {
+test("an app's outputs are there before their first record, or a consumer would make them", async () => {
+  await make("quiet", "eu");
+  const idle = app("idle");
+  idle.stream("quiet").to("quiet-copy");
+  const stop = new AbortController();
+  const stateFolder = join(files.path, "state");
+  const running = idle.run({ client, stateFolder, signal: stop.signal, log() {} });
+  const made = await onlyOf("quiet-", 1).finally(() => stop.abort());
+  await running;
+  expect(made).toEqual({ "quiet-copy": "eu" });
+});
+
+test("a sink's dead letters are restricted, also when their topic is deleted under it", async () => {
   await make("bills", "eu");
   await connectAt(cluster.url).put("bills", {
     "connector.class": "picky",
