@@ -6,6 +6,7 @@
 
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import {
+  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -71,10 +72,14 @@ function folder(): Ground {
   const dir = mkdtempSync(join(tmpdir(), "rivulet-table-"));
   return {
     store: () => folderStore({ dir, slabs }),
-    readers: () => ({
-      files: new LibsqlFiles(join(dir, "segments")),
-      openFlat: (name) => openFlatFile(join(dir, name)),
-    }),
+    readers() {
+      // As --accept-loss does: the journal may have closed before its Worker made the folder.
+      mkdirSync(join(dir, "segments"), { recursive: true });
+      return {
+        files: new LibsqlFiles(join(dir, "segments")),
+        openFlat: (name) => openFlatFile(join(dir, name)),
+      };
+    },
     names: () =>
       readdirSync(dir)
         .filter((name) => walNumber(name) !== null && statSync(join(dir, name)).size > 0)
