@@ -8,6 +8,12 @@ export function parseIsoTime(text: string): number | null {
   return new Date(day).getUTCDate() === Number(day.slice(8)) ? ms : null;
 }
 
+/** As parseIsoTime, for what a person types; a day alone begins in UTC. A time of day without a zone is null: Date.parse takes this
+ *  machine's, while Kafka's tools and SQL's PRINT mean UTC. */
+export function parseZonedTime(text: string): number | null {
+  return /^.{10}(.+(Z|[+-]\d\d:?\d\d))?$/i.test(text) ? parseIsoTime(text) : null;
+}
+
 /** Days since 1970; the month counts from 1. undefined: the calendar has no such day. */
 export function calendarDay(year: number, month: number, day: number): number | undefined {
   const date = new Date(0);

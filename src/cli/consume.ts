@@ -21,7 +21,7 @@ import { queryOf } from "../../edge/client/query.ts";
 import { decoding, type ReadOptions } from "../../edge/client/reading.ts";
 import { climbingFault } from "../../edge/contract/climbing-path.ts";
 import { headerNames, mediaTypes } from "../../edge/contract/names.ts";
-import { parseIsoTime } from "../iso-time.ts";
+import { parseZonedTime } from "../iso-time.ts";
 import { CursorWriter, readCursor } from "../records/cursor.ts";
 import { systemWorld } from "../world.ts";
 import { word } from "../shell-word.ts";
@@ -492,10 +492,10 @@ function startOf(
 function positionOf(from: string): Start {
   if (from === "earliest" || from === "latest") return from;
   if (/^\d{1,16}$/.test(from)) return { offset: Number(from) };
-  const timestamp = parseIsoTime(from);
+  const timestamp = parseZonedTime(from);
   if (timestamp !== null) return { timestamp };
   throw new WrongUsage(
-    `--from must be earliest, latest, an offset or a time such as 2026-01-31T12:00:00Z, got "${from}"`,
+    `--from must be earliest, latest, an offset or a time with its zone, such as 2026-01-31T12:00:00Z, got "${from}"`,
   );
 }
 

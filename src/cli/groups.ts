@@ -1,7 +1,7 @@
 // rivulet groups: list, describe, reset, delete.
 
 import type { GroupView } from "../../edge/client/group-view.ts";
-import { parseIsoTime } from "../iso-time.ts";
+import { parseZonedTime } from "../iso-time.ts";
 import type { Invocation } from "./commands.ts";
 import { Client, isObject, segment } from "./client.ts";
 import { WrongUsage } from "./failure.ts";
@@ -115,9 +115,9 @@ function targetOf(to: string): unknown {
   if (to === "earliest" || to === "latest") return to;
   if (/^[+-]\d{1,15}$/.test(to)) return { shiftBy: Number(to) };
   if (/^\d{1,15}$/.test(to)) return { offset: Number(to) };
-  if (parseIsoTime(to) !== null) return { timestamp: new Date(to).toISOString() };
+  if (parseZonedTime(to) !== null) return { timestamp: new Date(to).toISOString() };
   throw new WrongUsage(
-    `--to must be earliest, latest, an offset, +N, -N or a time such as 2026-01-31T12:00:00Z, got "${to}"`,
+    `--to must be earliest, latest, an offset, +N, -N or a time with its zone, such as 2026-01-31T12:00:00Z, got "${to}"`,
   );
 }
 

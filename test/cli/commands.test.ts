@@ -397,6 +397,7 @@ describe("groups", () => {
     const { out } = await run(`groups describe ${group} --json`);
     expect(JSON.parse(out)).toMatchObject({ lag: 0, members: [] });
     expect((await run(`${reset} 2026-02-31`)).err).toContain("--to must be earliest");
+    expect((await run(`${reset} 2026-01-31T12:00:00`)).err).toContain("a time with its zone");
     expect((await run(`${reset} newest`)).err).toContain("--to must be earliest");
     expect((await run(`${reset} 4 --dry-run`)).err).toContain("its log ends at 3");
     expect((await run(`groups delete ${group} --topic typo`)).err).toContain("nothing was deleted");

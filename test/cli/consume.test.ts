@@ -84,6 +84,14 @@ test("--from takes a day", async () => {
   expect((await consume("dated --from 2020-01-31 --until-end")).out).toBe("0\n");
 });
 
+test("--from takes a time of day only with its zone", async () => {
+  await fill("zoned", 1);
+  const from = "zoned --until-end --from 2020-01-31T12:00:00.000";
+  for (const zone of ["Z", "z", "+05:30", "-0800"])
+    expect((await consume(`${from}${zone}`)).out).toBe("0\n");
+  expect((await consume(from)).err).toContain("a time with its zone");
+});
+
 test("--until-end asks for pages that a slow link brings in time", async () => {
   for (let i = 0; i < 20; i++) await broker.send("far", { value: "x".repeat(100_000) });
   const realNow = systemWorld.monotonic.bind(systemWorld);
