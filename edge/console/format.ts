@@ -7,8 +7,9 @@ const compact = new Intl.NumberFormat("en", { notation: "compact", maximumSignif
 
 /** "88,247" */
 export const exact = (n: number): string => whole.format(n);
-/** "88,247", "261K" */
-export const count = (n: number): string => (n < 100_000 ? exact(n) : compact.format(n));
+/** "88,247", "261K", "6bn": a B would read as bytes. */
+export const count = (n: number): string =>
+  n < 100_000 ? exact(n) : compact.format(n).replace("B", "bn");
 /** "0", "4.8", "72" */
 export const rate = (n: number): string => (n > 0 && n < 9.95 ? n.toFixed(1) : count(n));
 export const percent = (share: number): string => `${Math.round(share * 100)}%`;
