@@ -6,7 +6,7 @@
 //
 // Among regions all leaders are asked at once where their logs end, and the bytes come from the replicas of this region.
 //
-// Promise: positions are filled in the order asked for; the first non-empty one returns at least one whole batch,
+// Promise: positions are filled in the order asked for; the first one to get records returns at least one whole batch,
 // however large, later batches only while they fit and there is time; nothing polls; a wait holds no descriptor, no open read
 // and few batches; the bounds of an answer are no older than its batches. But behind the first non-empty position, those without a
 // replica here share the room that is left, tripsAtOnce at a time. Left to others: finding batches (the partition), records inside

@@ -303,7 +303,7 @@ function endsOf({ terminal }: Invocation, { partitions }: Page): EndOf {
     terminal.say(
       `Partition ${held.map((one) => one.partition).join(", ")} ends before a transaction that is still open. --uncommitted reads on`,
     );
-  // On a busy topic the page from `latest` may be history too, and begin beyond the end of a replica that lags.
+  // At an older node the page from `latest` may be history, and begin beyond the end of a replica that lags.
   const ends = new Map(
     partitions.map((one) => [
       one.partition,
