@@ -123,6 +123,14 @@ export class Position {
     return this.#request.consistency === "linearizable" || !this.log.isLedHere;
   }
 
+  /** It was not asked yet, and what this node knows may lie before its end. So does the last stable offset of an only replica that
+   *  has not loaded its state since the start. */
+  get lacksEnd(): boolean {
+    if (this.needsTrip) return true;
+    const here = this.asked ? null : (this.log?.here ?? null);
+    return here !== null && this.#request.isolation !== "uncommitted" && !isLoaded(here.replica);
+  }
+
   /** Each of its reads is a trip. */
   get isFar(): boolean {
     return this.log?.here === null && this.#request.where !== "here";

@@ -334,7 +334,7 @@ class PendingFetch {
 
   /** The answer names every position's end, and readers stop there: also that of one for whose records there was no room. */
   async #learnUnreadBounds(): Promise<void> {
-    const unknown = this.#positions.filter(({ needsTrip }) => needsTrip);
+    const unknown = this.#positions.filter(({ lacksEnd }) => lacksEnd);
     await Promise.all(unknown.map((position) => position.learnBounds()));
   }
 
