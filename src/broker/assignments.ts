@@ -102,6 +102,12 @@ export class Assignments {
     return { isCopy: isCopy(topic), termBase: topic.owner.termBase ?? 0 };
   }
 
+  /** Its topic may have records before the local start, which only a replica's state tells. */
+  isTiered(logId: string): boolean {
+    const topic = this.#metadata.state.topicById(placeOf(logId)?.topicId ?? "");
+    return topic?.configs["remote.storage.enable"] === "true";
+  }
+
   /** For a person: "orders-0"; the log's id where the topic is not there (any more). */
   nameOf(logId: string): string {
     const place = placeOf(logId);

@@ -82,7 +82,7 @@ export class PartitionLogs {
       budget: this.#budget,
       hasStorageFailed: () => parts.journal.healthState === "failed",
       host: (logId) => this.host(logId),
-      peek: (logId) => parts.partitions.peek(logId),
+      peek: (logId) => this.#peek(logId),
     };
   }
 
@@ -225,7 +225,7 @@ export class PartitionLogs {
   /** What this node knows, without opening anything. */
   bounds(logId: string): PartitionBounds {
     const known = this.#logs.get(logId)?.bounds();
-    return known ?? this.#parts.partitions.peek(logId)?.bounds ?? emptyBounds;
+    return known ?? this.#peek(logId)?.bounds ?? emptyBounds;
   }
 
   /** Those that somebody wanted to use here, and that have no leader. Cost: every log that was used. */
@@ -379,6 +379,15 @@ export class PartitionLogs {
     };
   }
 
+  /** Of a tiered replica that cannot be opened yet, the local start would call tiered records deleted. */
+  #peek(logId: string): ReturnType<Partitions["peek"]> {
+    const { partitions, assignments } = this.#parts;
+    const found = partitions.peek(logId);
+    if (found === null || found.bounds.logStartOffset === 0) return found;
+    if (partitions.opened(logId) !== null || !assignments.isTiered(logId)) return found;
+    return { ...found, bounds: { ...found.bounds, logStartOffset: 0, lastStableOffset: 0 } };
+  }
+
   async #host(logId: string): Promise<Partition | null> {
     const { partitions, assignments, recordMachine } = this.#parts;
     const coming = recordMachine(assignments.topicOf(logId), this.#closing.signal);
@@ -399,6 +408,9 @@ export class PartitionLogs {
       provenance: assignments.provenanceOf(logId),
       place: { topic: assignments.topicOf(logId), partition: placeOf(logId)?.partition ?? 0 },
     });
+    // The start has not loaded one that was in quarantine then (tiering.ts).
+    if (partition.replica.logStart.offset > 0 && assignments.isTiered(logId))
+      void partition.replica.load();
     // A deletion may have come meanwhile: it waits for this and drops the replica.
     this.#logs.get(logId)?.host(partition);
     return partition;

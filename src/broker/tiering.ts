@@ -45,7 +45,12 @@ const tieredLogIds = (state: ClusterState): string[] =>
   });
 
 /** Without its state a partition would call its local start the log start, and readers from the beginning would skip the tier. */
-async function loadManifests({ logs }: Parts, logIds: readonly string[]): Promise<void> {
-  const evicted = logIds.filter((logId) => logs.bounds(logId).logStartOffset > 0);
+async function loadManifests(
+  { logs, partitions }: Parts,
+  logIds: readonly string[],
+): Promise<void> {
+  const evicted = logIds.filter(
+    (logId) => (partitions.peek(logId)?.bounds.logStartOffset ?? 0) > 0,
+  );
   await Promise.all(evicted.map(async (logId) => await (await logs.wake(logId))?.load()));
 }
