@@ -11,7 +11,7 @@
 import type { SlabPool } from "../bytes/slab.ts";
 import { AppendQuota } from "../consensus/append-quota.ts";
 import type { InitialMembers, Provenance, Replica, ReplicaHost } from "../consensus/replica.ts";
-import { refusalOf, refuse, type Done, type Refusal } from "../errors.ts";
+import { isDamaged, refusalOf, refuse, type Done, type Fault, type Refusal } from "../errors.ts";
 import type { Journal, LogStart, Settled } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { logIndex, type LocalReplicaId } from "../quantities.ts";
@@ -247,7 +247,14 @@ export class Partition {
   ): PartitionBounds | Promise<PartitionBounds | Refusal> {
     if (consistency === "linearizable") return this.#linearizable(() => this.bounds());
     if (isLoaded(this.replica)) return this.bounds();
-    return this.#load().then((refusal) => refusal ?? this.bounds());
+    return this.replica.load().then((fault) => {
+      const refusal = this.#refusalAfter(fault);
+      if (refusal !== null) return refusal;
+      const bounds = this.bounds();
+      // Its state is lost for good. At a lower end readers would stop, and not meet the refusal of their reads.
+      const isLost = fault !== null && isAlone(this.replica);
+      return isLost ? { ...bounds, lastStableOffset: bounds.highWatermark } : bounds;
+    });
   }
 
   /** What its records mean here, when it was opened with that. */
@@ -454,12 +461,14 @@ export class Partition {
     return request;
   }
 
-  /** Refuses where the next read of the disk may succeed, or other replicas know better. Without its state it would call tiered
-   *  records deleted, and tell committed readers an end that is too early. */
   async #load(): Promise<Refusal | null> {
-    const fault = await this.replica.load();
-    if (fault === null) return null;
-    return fault.code === "storage_failed" || this.lacksLogStart ? refusalOf(fault) : null;
+    return this.#refusalAfter(await this.replica.load());
+  }
+
+  /** Refuses where a later load may succeed, or other replicas know better. Without its state it would call tiered
+   *  records deleted, and tell committed readers an end that is too early. */
+  #refusalAfter(fault: Fault | null): Refusal | null {
+    return fault !== null && (!isDamaged(fault) || this.lacksLogStart) ? refusalOf(fault) : null;
   }
 
   async #behindBarrier<T>(

@@ -3,7 +3,10 @@
 import { expect, spyOn, test } from "bun:test";
 import type { FetchRequest } from "../../src/broker/broker.ts";
 import { Applier } from "../../src/consensus/applier.ts";
+import { Fault } from "../../src/errors.ts";
 import { storageFault } from "../../src/journal/disk.ts";
+import { Reading } from "../../src/journal/reading.ts";
+import { OpenStateCopies } from "../../src/journal/state-copies.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 import { at, fetchOf } from "./requests.ts";
@@ -44,4 +47,29 @@ test("a full fetch refuses a partition whose state the disk does not give, unles
   using _ = spyOn(Applier.prototype, "load").mockRejectedValue(storageFault("read", cause, "none"));
   expect(await fetch({ isolation: "uncommitted" })).toMatchObject({ highWatermark: 1 });
   expect(await fetch({ maxBytes: 0 })).toMatchObject({ code: "storage_failed" });
+}, 60_000);
+
+test("a partition whose state is lost for good tells no end at which a reader would stop without an error", async () => {
+  const cluster = await BrokerCluster.of(1);
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", partitions: 1 })));
+  for (const value of "abcd") must(await cluster.until(cluster.append(1, "t", [value])));
+  must(await cluster.until(cluster.broker(1).records.deleteRecords("t", 0, 1)));
+  await cluster.world.run(1_000);
+  const { topicId } = cluster.broker(1).topics.named("t")!;
+  const { statePart } = Reading.prototype;
+  using _state = spyOn(Reading.prototype, "statePart").mockImplementation(function (
+    this: Reading,
+    log,
+    part,
+  ) {
+    if (!log.logId.startsWith(topicId)) return statePart.call(this, log, part);
+    return Promise.reject(new Fault("storage_damaged", "Cannot read"));
+  });
+  using _copy = spyOn(OpenStateCopies.prototype, "read").mockResolvedValue(null);
+  cluster.node(1).crash();
+  await cluster.until(cluster.node(1).start());
+  const { records } = cluster.broker(1);
+  expect(await cluster.until(records.currentBounds("t"))).toMatchObject([{ lastStableOffset: 4 }]);
+  const fetched = must(await cluster.until(records.fetch(fetchOf("t", at(0, 1)))));
+  expect(fetched.partitions).toMatchObject([{ code: "storage_damaged" }]);
 }, 60_000);
