@@ -409,7 +409,7 @@ export class PartitionLogs {
       place: { topic: assignments.topicOf(logId), partition: placeOf(logId)?.partition ?? 0 },
     });
     // The start has not loaded one that was in quarantine then (tiering.ts).
-    if (partition.replica.logStart.offset > 0 && assignments.isTiered(logId))
+    if (assignments.isTiered(logId) && partition.replica.logStart.offset > 0)
       void partition.replica.load();
     // A deletion may have come meanwhile: it waits for this and drops the replica.
     this.#logs.get(logId)?.host(partition);
