@@ -124,9 +124,8 @@ export class Ownership {
     const inputs = inputsOf(graph);
     const outputs = createTopics ? [...new Set(graph.sinks.map(({ topic }) => topic))] : [];
     const found = outputs.length > 0 ? await findTopics(client, inputs, { signal }) : [];
-    // Before their first record: a consumer that subscribes until then would make them, unrestricted.
-    if (passesOn(found) && found.length === new Set(inputs).size)
-      await this.#makeOutputs(outputs, signal);
+    // Before their first record: a consumer that subscribes until then would make them, neither restricted nor compacted.
+    if (found.length === new Set(inputs).size) await this.#makeOutputs(outputs, signal);
     const large = { "max.message.bytes": limits.requestBodyBytesMax };
     if (onError === "dead-letter")
       await topicOrNew(client, names.deadLetters, { configs: large, inputs, signal });

@@ -126,6 +126,16 @@ test("a topic that is missing, or deleted under a running app, is made so that n
   expect(await policiesAfter("z")).toEqual(wanted);
 });
 
+test("a table's topic is there before its first row, or a consumer would make it, and rows would expire", async () => {
+  await using rig = await Rig.start();
+  const { admin } = rig.client;
+  await admin.ensureTopic("in");
+  const bank = app("bank");
+  bank.stream("in").groupByKey().count().to("counts");
+  await dealtWith(rig.run({ graph: bank.graph }), 0);
+  expect((await admin.describeTopic("counts")).configs["cleanup.policy"]).toBe("compact");
+});
+
 test("a table's topic that somebody else makes a moment before the app does is taken as it is", async () => {
   await using rig = await Rig.start();
   const bank = app("bank");
