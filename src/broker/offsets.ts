@@ -250,7 +250,9 @@ async function find(
       isShown || found.offset < bounds.lastStableOffset ? found : { offset: -1, timestamp: -1 };
     return { ok: true, partition, offset, timestamp, leaderEpoch: -1 };
   }
-  const bounds = await log.currentBounds(freshness, at === "earliest" ? "uncommitted" : isolation);
+  // Only the state knows what lies in the tier, and it is not loaded for who asks "uncommitted".
+  const needed = at === "earliest" ? "uncommitted" : at === "latest" ? isolation : "committed";
+  const bounds = await log.currentBounds(freshness, needed);
   if ("ok" in bounds) return { ...bounds, partition };
   const { logStartOffset, tier } = bounds;
   const offset = {

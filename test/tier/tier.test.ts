@@ -103,6 +103,18 @@ test("a store that lies is not believed", () => {
   site.readAll();
 });
 
+test.each([
+  ["latestTiered", 59],
+  ["earliestUntiered", 60],
+] as const)("%s is told after a restart, though no record has left the disk", (at, offset) => {
+  using site = new TieredSite(1, 1, { "local.retention.bytes": "-2" });
+  site.fill(30);
+  site.until("all is uploaded", () => site.offset(at) === offset);
+  site.restartAll();
+  const found = site.broker.records.listOffsets([{ ...place, at }], { isolation: "uncommitted" });
+  expect(site.await(found)).toMatchObject([{ offset }]);
+});
+
 test.each([".log", ".index"])("records stay on the disk if their %s has vanished", (suffix) => {
   using site = new TieredSite(1, 1, { "local.retention.bytes": "-2" });
   site.fill(30);
