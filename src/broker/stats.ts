@@ -8,7 +8,7 @@
 // (written-history.ts).
 
 import type { Controller } from "../cluster/controller.ts";
-import { idsOf } from "../cluster/layout.ts";
+import { hasMajority, idsOf } from "../cluster/layout.ts";
 import { topicIdOf } from "../consensus/identity.ts";
 import { limits } from "../limits.ts";
 import type { Partition } from "../partition/partition.ts";
@@ -55,7 +55,7 @@ export interface StatsVerbs {
    *  For clusters whose partitions are counted one by one. */
   backfill(writes: readonly PastWrite[]): void;
   /** Topics that are not there are left out. Cost: a look at each partition; a call to each leader of those that have no
-   *  replica here. */
+   *  replica here, and an election where they have none. */
   ends(topics: readonly string[]): Promise<readonly TopicEnds[]>;
   /** `at`: when the last step ended, ms since the epoch. */
   written(
@@ -78,6 +78,8 @@ export interface StatsParts {
 
 /** How long another node may take to tell, ms. */
 const askMs = 2_000;
+/** How long partitions that nobody leads may take to elect, ms: the live feed asks each second. */
+const electMs = 1_000;
 
 /** One node's counts of some series. */
 interface NodeCounts {
@@ -139,7 +141,7 @@ export class Stats implements StatsVerbs {
     const { logs } = this.#parts;
     const topics = this.#topicsOf(names);
     const away = topics.flatMap((topic) => topic.logIds().filter((logId) => !this.#holds(logId)));
-    const told: PartitionReports = away.length === 0 ? new Map() : await logs.reports(away);
+    const told: PartitionReports = away.length === 0 ? new Map() : await this.#reports(away);
     return topics.map((topic) => {
       const now = topic.logIds().map((logId) => {
         const { bounds, bytes } = told.get(logId) ?? {
@@ -189,6 +191,24 @@ export class Stats implements StatsVerbs {
   #topicsOf(names: readonly string[]): readonly Topic[] {
     const { topics } = this.#parts;
     return [...new Set(names)].map((name) => topics.byName(name)).filter((topic) => topic !== null);
+  }
+
+  /** After a restart nobody leads a partition before it is used, and it would count as empty: this is a use. */
+  async #reports(logIds: readonly string[]): Promise<PartitionReports> {
+    const { logs } = this.#parts;
+    const told = await logs.reports(logIds);
+    const asleep = logIds.filter(
+      (logId) => !told.has(logId) && this.#reachesMajority(logId) && logs.doubtLeader(logId),
+    );
+    if (asleep.length === 0) return told;
+    await logs.untilLed(asleep, electMs);
+    return new Map([...told, ...(await logs.reports(asleep))]);
+  }
+
+  #reachesMajority(logId: string): boolean {
+    const { assignments, reachable } = this.#parts;
+    const voters = idsOf(assignments.of(logId));
+    return hasMajority(voters, new Set(voters.filter((voter) => !reachable(voter))));
   }
 
   #holds(logId: string): boolean {

@@ -121,3 +121,22 @@ test("above a thousand partitions topics are counted as a whole, and the nodes' 
     expect([sum(together.records), partitions]).toEqual([30, null]);
   }
 });
+
+test("after a restart of all, each node tells the ends of partitions that nobody has used since", async () => {
+  const cluster = await clusterWith(1);
+  await writeFor(cluster, 2);
+  for (const nodeId of all) cluster.node(nodeId).crash();
+  await cluster.until(Promise.all(all.map((nodeId) => cluster.node(nodeId).start())), 90_000);
+  await cluster.world.run(5_000);
+  for (const nodeId of all)
+    expect(await cluster.until(cluster.broker(nodeId).stats.ends(["t"]))).toMatchObject([
+      { ends: [2, 4, 6], kept: 12 },
+    ]);
+});
+
+test("a partition whose node is down holds up no answer", async () => {
+  const cluster = await clusterWith(1);
+  cluster.node(3).crash();
+  await cluster.world.run(10_000);
+  expect(await cluster.until(cluster.broker(1).stats.ends(["t"]), 200)).toHaveLength(1);
+});
