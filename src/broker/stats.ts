@@ -20,7 +20,7 @@ import { fieldsOf, list, number, oneOf, shape, text, yes } from "./call-fields.t
 import type { PartitionReports } from "./leader-reports.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import type { CallShape } from "./partition-verbs.ts";
-import type { Topic, Topics } from "./topics.ts";
+import { reportsAwake, type Topic, type Topics } from "./topics.ts";
 import { seriesMax, steps, WrittenHistory, type Step, type Written } from "./written-history.ts";
 
 export type { Step, Written };
@@ -141,7 +141,9 @@ export class Stats implements StatsVerbs {
     const { logs } = this.#parts;
     const topics = this.#topicsOf(names);
     const away = topics.flatMap((topic) => topic.logIds().filter((logId) => !this.#holds(logId)));
-    const told: PartitionReports = away.length === 0 ? new Map() : await this.#reports(away);
+    const waking = { waitMs: electMs, mayElect: (logId: string) => this.#reachesMajority(logId) };
+    const told: PartitionReports =
+      away.length === 0 ? new Map() : await reportsAwake(logs, away, waking);
     return topics.map((topic) => {
       const now = topic.logIds().map((logId) => {
         const { bounds, bytes } = told.get(logId) ?? {
@@ -191,18 +193,6 @@ export class Stats implements StatsVerbs {
   #topicsOf(names: readonly string[]): readonly Topic[] {
     const { topics } = this.#parts;
     return [...new Set(names)].map((name) => topics.byName(name)).filter((topic) => topic !== null);
-  }
-
-  /** After a restart nobody leads a partition before it is used, and it would count as empty: this is a use. */
-  async #reports(logIds: readonly string[]): Promise<PartitionReports> {
-    const { logs } = this.#parts;
-    const told = await logs.reports(logIds);
-    const asleep = logIds.filter(
-      (logId) => !told.has(logId) && this.#reachesMajority(logId) && logs.doubtLeader(logId),
-    );
-    if (asleep.length === 0) return told;
-    await logs.untilLed(asleep, electMs);
-    return new Map([...told, ...(await logs.reports(asleep))]);
   }
 
   #reachesMajority(logId: string): boolean {

@@ -226,28 +226,23 @@ export class Topic {
   };
 }
 
-/** What the leaders tell; the value itself when this node leads all. Partitions without a leader hold their elections
- *  first, within electMs: after a restart of all nodes nobody leads a partition before it is used, and this is a use.
- *  */
+/** What the leaders tell; the value itself when this node leads all. Partitions without a leader that `mayElect` hold their
+ *  elections first, within waitMs: after a restart of all nodes nobody leads a partition before it is used, and this is a use. */
 export function reportsAwake(
   logs: PartitionLogs,
   logIds: readonly string[],
+  { waitMs = electMs, mayElect = (_logId: string): boolean => true } = {},
 ): PartitionReports | Promise<PartitionReports> {
   const reports = logs.reports(logIds);
-  return reports instanceof Promise
-    ? reports.then((told) => withAsleep(logs, logIds, told))
-    : reports;
-}
-
-async function withAsleep(
-  logs: PartitionLogs,
-  logIds: readonly string[],
-  told: PartitionReports,
-): Promise<PartitionReports> {
-  const asleep = logIds.filter((logId) => !told.has(logId) && logs.doubtLeader(logId));
-  if (asleep.length === 0) return told;
-  await logs.untilLed(asleep, electMs);
-  return new Map([...told, ...(await logs.reports(asleep))]);
+  if (!(reports instanceof Promise)) return reports;
+  return reports.then(async (told) => {
+    const asleep = logIds.filter(
+      (logId) => !told.has(logId) && mayElect(logId) && logs.doubtLeader(logId),
+    );
+    if (asleep.length === 0) return told;
+    await logs.untilLed(asleep, waitMs);
+    return new Map([...told, ...(await logs.reports(asleep))]);
+  });
 }
 
 export class Topics {
