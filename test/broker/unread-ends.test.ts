@@ -56,7 +56,7 @@ test("a partition whose state is lost for good tells no end at which a reader wo
   must(await cluster.until(cluster.broker(1).records.deleteRecords("t", 0, 1)));
   await cluster.world.run(1_000);
   const { topicId } = cluster.broker(1).topics.named("t")!;
-  const { statePart } = Reading.prototype;
+  const statePart = Reflect.get(Reading.prototype, "statePart");
   using _state = spyOn(Reading.prototype, "statePart").mockImplementation(function (
     this: Reading,
     log,
