@@ -79,7 +79,8 @@ const count: Schema = { type: "integer", minimum: 0 };
 const waitedMs: Schema = {
   type: ["integer", "null"],
   minimum: 0,
-  description: "How long the first record that waits has waited; null: its leader does not tell",
+  description:
+    "How long the first record that waits has waited; null: its leader does not tell, and `lag` may be too low",
 };
 
 const committed = {

@@ -4,7 +4,7 @@
 //
 // Promise: nothing is changed, and every number is of the moment. Lag counts offsets, so it is an upper bound where
 // transactions or compaction have left holes; of a partition for which nothing is committed it is all that the log holds.
-// A partition whose leader is gone is told of as this node knows it.
+// A partition whose leader is gone is told of as this node knows it, which may be as empty, and with lagMs null.
 
 import type { Refusal } from "../errors.ts";
 import { readAssignment } from "../groups/consumer-protocol.ts";
@@ -126,8 +126,11 @@ async function overviewOf(
     for (const one of described) {
       const place = ofTopic?.get(one.partition);
       // Of a topic that members want also those that nobody has been given yet.
-      if (place !== undefined || subscribed.has(topic))
-        partitions.push(aged(partitionOf(topic, one, place)));
+      if (place === undefined && !subscribed.has(topic)) continue;
+      const known = partitionOf(topic, one, place);
+      // Only a leader that answers names replicas in sync.
+      const isTold = one.inSyncReplicas.length > 0;
+      partitions.push(isTold ? aged(known) : Promise.resolve({ ...known, lagMs: null }));
     }
   }
   const timed = await Promise.all(partitions);

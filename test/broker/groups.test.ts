@@ -1,8 +1,9 @@
 // Consumer groups through the broker of any node, in virtual time.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 
 import { groupOverview, type GroupOverview } from "../../src/broker/group-overview.ts";
+import { PartitionLogs } from "../../src/broker/partition-logs.ts";
 import type { RequestOf } from "../../src/broker/groups.ts";
 // Loaded now: the broker loads it at its first use, for which virtual time does not wait.
 import "../../src/groups/machine.ts";
@@ -158,6 +159,21 @@ test("lag in time is not known while a partition's only node is away, and the an
   const overview = await cluster.until(groupOverview({ broker: other, world }, "billing"));
   expect(overview).toMatchObject({ lagMs: null, partitions: [{ partition: 0, lagMs: null }] });
   expect(world.now() - askedAt).toBeLessThan(5_000);
+});
+
+test("lag in time is not 0 where a leader is known that does not tell its end", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const { world } = cluster;
+  const coordinator = must(await cluster.until(cluster.broker(1).groups.coordinatorOf("billing")));
+  const [broker, away] = [cluster.broker(coordinator.nodeId), (coordinator.nodeId % 3) + 1];
+  must(await cluster.until(broker.topics.create({ name: "t", replicas: [[away]] })));
+  await world.run(2_000);
+  must(await cluster.until(cluster.append(away, "t", ["waits"])));
+  must(await cluster.until(broker.groups.ask(commit("billing", 0), anywhere)));
+  using _ = spyOn(PartitionLogs.prototype, "reports").mockReturnValue(Promise.resolve(new Map()));
+  const overview = await cluster.until(groupOverview({ broker, world }, "billing"));
+  expect(broker.cluster.leaderOf("t", 0)).not.toBeNull();
+  expect(overview).toMatchObject({ lag: 0, lagMs: null });
 });
 
 test("a node that still knows the former topic of a name is not told that nothing is committed", async () => {

@@ -4,6 +4,7 @@ import * as fc from "fast-check";
 import { JsonObjects } from "../../edge/server/compat/rest-proxy/v3/json-objects.ts";
 import { RecordWriter } from "../../edge/server/compat/rest-proxy/v3/record-writer.ts";
 import { RouteContext } from "../../edge/server/route-context.ts";
+import { Topic } from "../../src/broker/topics.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { proxyAt, typeOf, type Told } from "./rest.ts";
 
@@ -183,6 +184,17 @@ test("a commit names the last record that is done, or nothing for all that was r
   const summary = await ask(`GET ${v3}/consumer-groups/commits/lag-summary`);
   expect(summary.body).toMatchObject({ total_lag: 0, max_lag_topic_name: "commits" });
 }, 30_000);
+
+test("a lag is refused, and not 0, while the partition's leader does not tell its end", async () => {
+  await broker.send("untold", { value: "waits" });
+  const own = await instance("untold");
+  await own.ask("POST /offsets", { offsets: [{ topic: "untold", partition: 0, offset: 0 }] });
+  const empty = { logStartOffset: 0, highWatermark: 0, bytes: 0, inSyncReplicas: [] };
+  const untold = { partition: 0, leader: null, leaderEpoch: 0, replicas: [1], ...empty };
+  using _ = spyOn(Topic.prototype, "describePartitions").mockReturnValue([untold]);
+  for (const path of ["lags", "lags/untold/partitions/0", "lag-summary"])
+    expect((await ask(`GET ${v3}/consumer-groups/untold/${path}`)).status).toBe(503);
+});
 
 test.each([
   ["empty", { offsets: [] }, 200],

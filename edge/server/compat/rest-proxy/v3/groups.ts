@@ -6,7 +6,7 @@ import {
   type GroupOverview,
   type GroupPartition,
 } from "../../../../../src/broker/group-overview.ts";
-import { granted } from "../../../../../src/errors.ts";
+import { Fault, granted } from "../../../../../src/errors.ts";
 import { limits } from "../../../../../src/limits.ts";
 import { askGroup } from "../../../group-requests.ts";
 import { shownGroups } from "../../../groups.ts";
@@ -167,16 +167,31 @@ async function lagsOf(http: RouteContext) {
   return { data: partitions, json };
 }
 
+/** These answers have no word for "unknown", and 0 would say that the group keeps up. */
+function checkKnown({ topic, partition, lag, lagMs }: GroupPartition): void {
+  if (lag > 0 || lagMs !== null) return;
+  const detail = `Cannot tell the lag in ${topic}-${partition}: its leader does not answer`;
+  throw new Fault("not_leader_or_follower", detail);
+}
+
 async function listLags({ http }: RestCall) {
-  return list(http, "KafkaConsumerLag", await lagsOf(http));
+  const lags = await lagsOf(http);
+  lags.data.forEach(checkKnown);
+  return list(http, "KafkaConsumerLag", lags);
 }
 
 async function getLag(call: RestCall) {
-  return ofPath(call, await lagsOf(call.http));
+  const { data, json } = await lagsOf(call.http);
+  const checked = (one: GroupPartition) => {
+    checkKnown(one);
+    return json(one);
+  };
+  return ofPath(call, { data, json: checked });
 }
 
 async function getLagSummary({ http }: RestCall) {
   const { data, json } = await lagsOf(http);
+  data.forEach(checkKnown);
   const lags = data.toSorted((a, b) => b.lag - a.lag);
   const worst = json(found(lags.at(0), `Offsets of consumer group ${http.group}`));
   const made = new Resources(http);
