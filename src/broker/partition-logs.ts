@@ -270,10 +270,16 @@ export class PartitionLogs {
 
   /** This node is a voter of the log, and reaches a majority of them. */
   canElect(logId: string): boolean {
+    const { assignments, nodeId } = this.#parts;
+    return idsOf(assignments.of(logId)).includes(nodeId) && this.reachesMajority(logId);
+  }
+
+  /** Of the log's voters, whether or not this node is one. */
+  reachesMajority(logId: string): boolean {
     const { assignments, nodeId, reachable } = this.#parts;
     const voters = idsOf(assignments.of(logId));
     const down = new Set(voters.filter((voter) => voter !== nodeId && !reachable(voter)));
-    return voters.includes(nodeId) && hasMajority(voters, down);
+    return hasMajority(voters, down);
   }
 
   /** The log itself goes on, by calls, as long as the metadata knows the log. Bytes die only where a committed record

@@ -8,7 +8,7 @@
 // (written-history.ts).
 
 import type { Controller } from "../cluster/controller.ts";
-import { hasMajority, idsOf } from "../cluster/layout.ts";
+import { idsOf } from "../cluster/layout.ts";
 import { topicIdOf } from "../consensus/identity.ts";
 import { limits } from "../limits.ts";
 import type { Partition } from "../partition/partition.ts";
@@ -141,7 +141,7 @@ export class Stats implements StatsVerbs {
     const { logs } = this.#parts;
     const topics = this.#topicsOf(names);
     const away = topics.flatMap((topic) => topic.logIds().filter((logId) => !this.#holds(logId)));
-    const waking = { waitMs: electMs, mayElect: (logId: string) => this.#reachesMajority(logId) };
+    const waking = { waitMs: electMs, mayElect: (logId: string) => logs.reachesMajority(logId) };
     const told: PartitionReports =
       away.length === 0 ? new Map() : await reportsAwake(logs, away, waking);
     return topics.map((topic) => {
@@ -193,12 +193,6 @@ export class Stats implements StatsVerbs {
   #topicsOf(names: readonly string[]): readonly Topic[] {
     const { topics } = this.#parts;
     return [...new Set(names)].map((name) => topics.byName(name)).filter((topic) => topic !== null);
-  }
-
-  #reachesMajority(logId: string): boolean {
-    const { assignments, reachable } = this.#parts;
-    const voters = idsOf(assignments.of(logId));
-    return hasMajority(voters, new Set(voters.filter((voter) => !reachable(voter))));
   }
 
   #holds(logId: string): boolean {
