@@ -1,6 +1,6 @@
 // A task from one fencing to the next doubt: it restores, then commits epoch after epoch. Whatever it throws, it is over.
 
-import type { RivuletError } from "../../../edge/client/client.ts";
+import type { RivuletError, Topic } from "../../../edge/client/client.ts";
 import { namesOf } from "../../app-names.ts";
 import { passesOn } from "../../derived-placement.ts";
 import type { InputRecord, OutputRecord } from "../../dataflow/ports.ts";
@@ -125,7 +125,7 @@ export class Ownership {
     const outputs = createTopics ? [...new Set(graph.sinks.map(({ topic }) => topic))] : [];
     const found = outputs.length > 0 ? await findTopics(client, inputs, { signal }) : [];
     // Before their first record: a consumer that subscribes until then would make them, neither restricted nor compacted.
-    if (found.length === new Set(inputs).size) await this.#makeOutputs(outputs, signal);
+    if (found.length === new Set(inputs).size) await this.#makeOutputs(outputs, found, signal);
     const large = { "max.message.bytes": limits.requestBodyBytesMax };
     if (onError === "dead-letter")
       await topicOrNew(client, names.deadLetters, { configs: large, inputs, signal });
@@ -267,11 +267,14 @@ export class Ownership {
 
   /** A topic that a commit makes has the cluster's defaults, under which rows expire and lie anywhere. So only a first commit to it may. */
   async #write(commit: Commit, signal: AbortSignal): Promise<number> {
-    const { createTopics = true } = this.#task;
+    const { client, graph, createTopics = true } = this.#task;
     if (!createTopics) return await this.#changelog.commit({ ...commit, createTopics }, signal);
     const topics = [...new Set(commit.outputs.map(({ topic }) => topic))];
     const isFirst = topics.some((topic) => !this.#written.has(topic));
-    if (isFirst) await this.#makeOutputs(topics, signal);
+    if (isFirst) {
+      const found = await findTopics(client, inputsOf(graph), { signal });
+      await this.#makeOutputs(topics, found, signal);
+    }
     try {
       const offset = await this.#changelog.commit({ ...commit, createTopics: isFirst }, signal);
       for (const topic of topics) this.#written.add(topic);
@@ -281,11 +284,15 @@ export class Ownership {
     }
   }
 
-  /** Those for which the cluster's defaults will not do. */
-  async #makeOutputs(topics: readonly string[], signal: AbortSignal): Promise<void> {
+  /** Those for which the cluster's defaults will not do. `found`: the inputs that are there. */
+  async #makeOutputs(
+    topics: readonly string[],
+    found: readonly Topic[],
+    signal: AbortSignal,
+  ): Promise<void> {
     const { client, graph } = this.#task;
     const inputs = inputsOf(graph);
-    const isRestricted = passesOn(await findTopics(client, inputs, { signal }));
+    const isRestricted = passesOn(found);
     for (const topic of topics) {
       const sinks = graph.sinks.filter((sink) => sink.topic === topic);
       const isTable = sinks.length > 0 && sinks.every(({ isCompacted }) => isCompacted === true);
