@@ -69,7 +69,8 @@ export class Supervisor {
   #copies: ReadonlyMap<string, Copy> = new Map();
   /** Names that the source has left out though the key may read them. */
   #deleted = new Set<string>();
-  #completeAt = 0;
+  /** 0: as the report says. null: a copy has begun anew since, so that holds no more. */
+  #completeAt: number | null = 0;
   #clientsDue = -Infinity;
   #aclsDue = -Infinity;
   /** When they were last copied; null: not since this node leads. */
@@ -89,6 +90,7 @@ export class Supervisor {
       this.#footholds.clear();
       // Beside old ends, a copy that stands still would seem to move.
       this.#copies = new Map();
+      this.#completeAt = 0;
       return everyMs.round;
     }
     [this.#problems, this.#missing] = [[], []];
@@ -113,8 +115,11 @@ export class Supervisor {
     const copies = new Map<string, Copy>();
     await mapBounded(topics, (source) =>
       this.#attempt(source.name, async () => {
+        const before = this.#topicIdOf(source);
         const copy = await this.#step(source);
         if (copy) copies.set(source.name, copy);
+        const isNew = this.#topicIdOf(source) !== before;
+        if (isNew && (source.ends?.some((end) => end > 0) ?? true)) this.#completeAt = null;
       }),
     );
     this.#copies = copies;
@@ -138,6 +143,10 @@ export class Supervisor {
       needed: [],
     });
     await changeRows(link, [mirrorTable.replace(mirror.name, mirror, { ...mirror, back: null })]);
+  }
+
+  #topicIdOf({ name }: SourceTopic): string | undefined {
+    return this.#link.broker.controller.state.topic(name)?.topicId;
   }
 
   /** Of topics that the source has left out. One that the key may not read goes on taking records there. */
@@ -361,9 +370,11 @@ export class Supervisor {
       .concat(this.#missing.map((topic) => ({ topic, detail: leftOut })))
       .slice(0, problemsMax);
     const isNews = JSON.stringify(problems) !== JSON.stringify(before.problems);
-    const isDue = this.#completeAt >= (before.completeAt ?? 0) + everyMs.report;
+    const noted = before.completeAt ?? 0;
+    const known = this.#completeAt === null ? 0 : Math.max(this.#completeAt, noted);
+    const isDue = known < noted || known >= noted + everyMs.report;
     if (!isNews && !isDue && isNoted(ahead, before.ahead ?? [])) return;
-    const completeAt = Math.max(this.#completeAt, before.completeAt ?? 0) || null;
+    const completeAt = known || null;
     const unchanged = mirrorTable.replace(mirror.name, mirror, mirror);
     await changeRows(this.#link, [
       unchanged,

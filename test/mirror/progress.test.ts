@@ -109,3 +109,18 @@ test("topics that the source has deleted do not crowd other problems out of the 
   expect(problems[0]).toEqual({ topic: "tz", detail: expect.stringContaining("made it anew") });
   expect(problems[1].detail).toContain("has deleted it");
 });
+
+test("a mirror claims nothing while a copy that was made anew lacks its records", async () => {
+  const { sites, world, b } = await mirrored();
+  await world.run(3_000);
+  const completeAt = () => b.mirrors.list()[0].completeAt;
+  expect(completeAt()).not.toBeNull();
+  sites.lostVerb = "fetch";
+  granted(await world.until(b.broker.topics.delete("t")));
+  await world.run(5_000);
+  expect([await b.read(), completeAt()]).toEqual([[], null]);
+  const mendedAt = world.now();
+  sites.lostVerb = "";
+  await world.run(30_000);
+  expect(completeAt()).toBeGreaterThan(mendedAt);
+});
