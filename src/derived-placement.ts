@@ -11,16 +11,18 @@ interface Restriction {
   readonly isOwn: boolean;
 }
 
+type Configs = readonly Readonly<Record<"name" | "value" | "source", string>>[];
+
 interface Input {
   readonly name: string;
   readonly restriction?: Restriction | undefined;
 }
 
+const onlyOf = (configs: Configs) => configs.find(({ name }) => name === "placement.only")!;
+
 /** Of a topic with these configs; undefined: it may lie anywhere. */
-export function restrictionOf(
-  configs: readonly Readonly<Record<"name" | "value" | "source", string>>[],
-): Restriction | undefined {
-  const { value, source } = configs.find(({ name }) => name === "placement.only")!;
+export function restrictionOf(configs: Configs): Restriction | undefined {
+  const { value, source } = onlyOf(configs);
   return value === "all" ? undefined : { regions: value.split(","), isOwn: source === "topic" };
 }
 
@@ -43,4 +45,16 @@ export function derivedConfigs(target: string, inputs: readonly Input[]): Record
   // A cluster's default of `region` cannot be kept in fewer than three, and would have the topic refused.
   const survive = regions.length < 3 && { "placement.survive": "auto" };
   return { "placement.only": regions.join(), ...survive };
+}
+
+/** Throws the Fault invalid_config if `target` may lie where `input` may not, and nobody has said so: a reader may have made it. */
+export function checkPlaced(
+  target: { readonly name: string; readonly configs: Configs },
+  { name, restriction }: Input,
+): void {
+  if (restriction?.isOwn !== true || onlyOf(target.configs).source === "topic") return;
+  const { regions } = restriction;
+  if (restrictionOf(target.configs)?.regions.every((one) => regions.includes(one))) return;
+  const detail = `${name} has placement.only=${regions.join()}, and ${target.name} has none of its own. Give it that one, or another such as "all"`;
+  throw new Fault("invalid_config", detail);
 }

@@ -41,3 +41,25 @@ test("without a region in common they wait until somebody makes their topic", as
   await queue.pass(5_000);
   expect(await queue.deadLetters()).toMatchObject([{ value: "secret" }]);
 });
+
+test.each(["eu", "all"])(
+  "they wait while their topic names no placement, as if a reader had made it; then %s",
+  async (only) => {
+    const queue = await Queue.of({
+      nodes: 2,
+      regions: ["us", "eu"],
+      configs: { "placement.only": "eu" },
+    });
+    const { topics } = queue.broker;
+    await queue.cluster.until(Promise.resolve(topics.forWrite(deadLetterTopic)));
+    await queue.send(["secret"]);
+    await queue.settle(await queue.lease({ deadLetterTopic, waitMs: 5_000 }), { type: "reject" });
+    await queue.pass(5_000);
+    expect(await queue.deadLetters()).toEqual([]);
+    expect(queue.cluster.node(2).broker.warnings().join()).toContain("placement.only=eu");
+    const changes = { "placement.only": only };
+    must(await queue.cluster.until(topics.alterConfigs(deadLetterTopic, changes)));
+    await queue.pass(60_000);
+    expect(await queue.deadLetters()).toMatchObject([{ value: "secret" }]);
+  },
+);

@@ -6,7 +6,7 @@
 // record that the log has no more, or that is too large for the topic, leaves its headers alone.
 
 import { encodeUtf8 } from "../../bytes/unicode.ts";
-import { derivedConfigs, restrictionOf } from "../../derived-placement.ts";
+import { checkPlaced, derivedConfigs, restrictionOf } from "../../derived-placement.ts";
 import { granted } from "../../errors.ts";
 import { batchBytes, type NewRecord } from "../../records/batch-builder.ts";
 import { batchHeaderBytes, nextOffsetAt } from "../../records/batch-layout.ts";
@@ -17,6 +17,7 @@ import type { TopicView } from "../broker.ts";
 import type { CoordinatorsParts } from "../coordinators.ts";
 import type { BrokerParts } from "../local-broker.ts";
 import type { PartitionLog } from "../partition-log.ts";
+import type { Topic } from "../topics.ts";
 import { begunTopics } from "./saved-state.ts";
 import { recordsIn } from "./taking.ts";
 import { produceRecords } from "../produce-records.ts";
@@ -68,15 +69,23 @@ export async function writeDeadLetters(
 }
 
 /** One that is missing is placed for all that the group has begun: their letters will go there too. */
-async function targetOf(parts: LetterParts, { groupId, target }: Origin): Promise<TopicView> {
+async function targetOf(parts: LetterParts, origin: Origin): Promise<TopicView> {
   const { admin, topics } = parts;
-  const found = await admin.forWrite(target, false);
-  if (!("ok" in found) || found.code !== "unknown_topic_or_partition") return granted(found);
-  const inputs = [...(await begunTopics(parts, groupId))]
-    .flatMap((topicId) => topics.byId(topicId) ?? [])
-    .map((topic) => topics.describe(topic))
-    .map(({ name, configs }) => ({ name, restriction: restrictionOf(configs) }));
-  return granted(await admin.forWrite(target, true, derivedConfigs(target, inputs)));
+  const inputOf = (topic: Topic) => {
+    const { name, configs } = topics.describe(topic);
+    return { name, restriction: restrictionOf(configs) };
+  };
+  let found = await admin.forWrite(origin.target, false);
+  if ("ok" in found && found.code === "unknown_topic_or_partition") {
+    const begun = [...(await begunTopics(parts, origin.groupId))];
+    const inputs = begun.flatMap((topicId) => topics.byId(topicId) ?? []).map(inputOf);
+    found = await admin.forWrite(origin.target, true, derivedConfigs(origin.target, inputs));
+  }
+  const view = granted(found);
+  const [source, target] = [topics.byName(origin.topic), topics.byName(view.name)];
+  if (origin.copiesRecord && source && target)
+    checkPlaced(topics.describe(target), inputOf(source));
+  return view;
 }
 
 interface Read {
