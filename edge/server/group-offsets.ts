@@ -9,6 +9,7 @@ import type { PartitionBounds } from "../../src/broker/broker.ts";
 import type { OfTopic, PartitionOffset } from "../../src/broker/groups.ts";
 import { unknownPartition } from "../../src/broker/unknown-names.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
+import { partitionSchema } from "../contract/basic-schemas.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import { GroupMember, offsetFault } from "./group-member.ts";
 import { askGroup, byTopic, changeGroup, fetchOffsets, refusedPlace } from "./group-requests.ts";
@@ -21,7 +22,15 @@ export const offsetsFields = {
   topic: { schema: { type: "string", description: "Only this topic's" }, repeated: true },
 } as const satisfies Fields;
 
-type OffsetsCall = RouteContext<{ readonly topic: (typeof offsetsFields)["topic"] }>;
+export const deletionFields = {
+  topic: { ...offsetsFields.topic, required: true },
+  partition: {
+    schema: { ...partitionSchema, description: "Only this one's, of each topic" },
+    repeated: true,
+  },
+} as const satisfies Fields;
+
+type OffsetsCall = RouteContext<typeof offsetsFields>;
 
 export async function handleReadOffsets(call: OffsetsCall): Promise<HttpAnswer> {
   const stored = await storedOffsets(call);
@@ -256,16 +265,22 @@ const wrongTarget = refuse(
   "to must be earliest, latest, or an object with one of timestamp, offset, shiftBy, group",
 );
 
-export async function handleDeleteOffsets(call: OffsetsCall): Promise<HttpAnswer> {
-  const { topic: named = [] } = call.query;
+export async function handleDeleteOffsets(
+  call: RouteContext<typeof deletionFields>,
+): Promise<HttpAnswer> {
+  const { topic: named = [], partition: chosen } = call.query;
   const forbidden = call.forbiddenTopics("read", named);
   if (forbidden !== null) return call.refuse(forbidden);
   const stored = await storedOffsets(call);
   if ("ok" in stored) return call.refuse(stored);
+  if (stored.isShared && chosen !== undefined)
+    return call.refuse(refuse("invalid_request", "A share group forgets whole topics only"));
+  const only = chosen && new Set(chosen);
   const topics = stored.topics
     .filter(({ topic }) => named.includes(topic))
     .map(({ partitions, ...rest }) => {
-      return { ...rest, partitions: partitions.map(({ partition }) => partition) };
+      const all = partitions.map(({ partition }) => partition);
+      return { ...rest, partitions: all.filter((one) => only?.has(one) ?? true) };
     });
   const ids = topics.map(({ topicId }) => topicId);
   const { broker } = call.services;

@@ -14,6 +14,7 @@ import {
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { handleHeartbeat, handleJoin, handleLeave } from "./group-membership.ts";
 import {
+  deletionFields,
   handleCommitOffsets,
   handleDeleteOffsets,
   handleMoveOffsets,
@@ -132,7 +133,7 @@ export const groupRoutes: readonly Route[] = [
     summary: "Forget what a group has committed for topics that no member reads",
     action: "delete",
     resource: "group",
-    query: { topic: { ...offsetsFields.topic, required: true } },
+    query: deletionFields,
     answers: { 200: { description: "How many offsets are gone", shape: "OffsetsDeleted" } },
     handle: handleDeleteOffsets,
   }),

@@ -8,6 +8,7 @@ import type { ConnectorSpec } from "../../src/connect/connector-spec.ts";
 import { searchSink } from "../../src/connect/connectors/search/search.ts";
 import { sqlSink } from "../../src/connect/connectors/sql/sink.ts";
 import { RetriableError } from "../../src/connect/plugin.ts";
+import { alterOffsets, offsetsOf } from "../../src/connect/runtime/alter-offsets.ts";
 import { assign } from "../../src/connect/runtime/assignment.ts";
 import { findTopics } from "../../src/jobs/derived-topics.ts";
 import { run, transient } from "../../src/connect/runtime/connector-job.ts";
@@ -198,4 +199,28 @@ test("an offset may be forgotten before the sink has committed any", async () =>
   const offsets = [{ partition: { kafka_topic: "never", kafka_partition: 0 }, offset: null }];
   const asked = { name: "never", spec: specOf("never"), tasks: 1, offsets };
   expect(await ask("alterOffsets", asked)).toEqual([null]);
+});
+
+test("forgetting one offset keeps the topic's others, though every later request fails", async () => {
+  await client.admin.ensureTopic("two", { partitions: 2 });
+  const at = (kafka_partition: number, offset: { kafka_offset: number } | null) => {
+    return { partition: { kafka_topic: "two", kafka_partition }, offset };
+  };
+  const asked = { name: "two", spec: specOf("two"), tasks: 1 };
+  const both = [0, 1].map((partition) => at(partition, { kafka_offset: 0 }));
+  await alterOffsets(client, { ...asked, offsets: both }, 0);
+  let isCut = false;
+  const ask: typeof client.ask = (request) => {
+    if (isCut) return Promise.reject(new Error("cut"));
+    isCut = request.method === "DELETE" && request.path.endsWith("/offsets");
+    return client.ask(request);
+  };
+  const cut = new Proxy(client, {
+    get: (_, name: keyof typeof client) => {
+      const member = name === "ask" ? ask : client[name];
+      return typeof member === "function" ? member.bind(client) : member;
+    },
+  });
+  await alterOffsets(cut, { ...asked, offsets: [at(0, null)] }, 0).catch(String);
+  expect(await offsetsOf(client, asked)).toEqual([both[1]]);
 });

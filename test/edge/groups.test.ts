@@ -537,6 +537,13 @@ describe("offsets without membership", () => {
     expect(await offsets()).toEqual({ 0: 2, 1: 0 });
   });
 
+  test("are deleted by partition", async () => {
+    const remove = "DELETE /v1/groups/billing/offsets?topic=orders&partition=1";
+    await ask("offsets", { offsets: [{ ...place(1), offset: 0 }] });
+    expect((await node.ask(remove)).json).toMatchObject({ deleted: 1 });
+    expect(Object.keys(await offsets())).toEqual(["0"]);
+  });
+
   test("are deleted by topic, but not under a member's feet", async () => {
     const remove = "DELETE /v1/groups/billing/offsets?topic=orders";
     const member = await join();

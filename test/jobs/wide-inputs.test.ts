@@ -116,11 +116,22 @@ test("a sink commits the offsets of the widest topic in parts", async () => {
   });
 });
 
-test("one offset of a sink on the widest topic can be moved", async () => {
-  const partition = { kafka_topic: longest, kafka_partition: 0 };
-  const moves = [{ partition, offset: { kafka_offset: 1 } }];
-  const asked = { name: "a", spec: { type: "sink" } as never, tasks: 1, offsets: moves };
-  await expectSmallCommits((client) => alterOffsets(client, asked, 0));
+test("the offsets of a sink on the widest topic are forgotten in parts", async () => {
+  const queries: URLSearchParams[] = [];
+  const client = {
+    admin: { describeTopic: async (name: string) => ({ name, topicId, partitions }) },
+    raiseFence: async () => null,
+    read: async () => null,
+    atomically: async () => null,
+    async ask({ method, query }: { method: string; query: URLSearchParams }) {
+      if (method === "DELETE") queries.push(query);
+      return { items: places };
+    },
+  } as unknown as Client;
+  await alterOffsets(client, { name: "a", spec: { type: "sink" } as never, tasks: 1 } as never, 0);
+  const lengths = queries.map((query) => String(query).length);
+  expect(Math.max(...lengths)).toBeLessThan(limits.urlBytesMax - 1_024);
+  expect(queries.flatMap((query) => query.getAll("partition")).length).toBe(partitions);
 });
 
 test("an app tells its progress in the widest topic in parts", async () => {

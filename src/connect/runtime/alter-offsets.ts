@@ -6,10 +6,11 @@ import type { Client } from "../../../edge/client/client.ts";
 import { Fault } from "../../errors.ts";
 import { unless } from "../../jobs/client-errors.ts";
 import { portions } from "../../portions.ts";
-import { positionsPerRequestMax } from "../../records/cursor.ts";
 import type { ConnectorOffset, Questions } from "../connector-spec.ts";
-import { placeOf } from "./assignment.ts";
 import { groupOffsets, offsetsPathOf, StoredOffsets } from "./offsets.ts";
+
+/** About 8 KiB of the query. */
+const partitionsPerUrlMax = 500;
 
 type Alteration = Parameters<Questions["alterOffsets"]>[0] & {
   /** The topic of dead letters that were tried again. Its offsets are not forgotten with all, or the retry would run once more. */
@@ -49,31 +50,19 @@ export async function alterOffsets(client: Client, asked: Alteration, now: numbe
   await client.atomically([counted]);
 }
 
-/** The door forgets offsets a topic at a time, so those of its other partitions are committed again. */
 async function moveGroup(client: Client, name: string, wanted: readonly ConnectorOffset[]) {
   const asked = { path: offsetsPathOf(name), repeatable: false };
   const changes = wanted.map(placeIn);
-  const changed = new Set(changes.map(placeOf));
-  const kept = (await groupOffsets(client, name)).filter((one) => !changed.has(placeOf(one)));
-  const commit = async (): Promise<void> => {
-    // The changes last and together: a refusal moves nothing.
-    for (const some of [...portions(kept, positionsPerRequestMax), changes]) {
-      const offsets = some.flatMap(({ topic, partition, offset }) =>
-        offset === null ? [] : { topic, partition, offset },
-      );
-      if (offsets.length > 0) await client.ask({ ...asked, method: "POST", body: { offsets } });
+  const offsets = changes.filter(({ offset }) => offset !== null);
+  // First and together: a refusal moves nothing, and nothing is forgotten.
+  if (offsets.length > 0) await client.ask({ ...asked, method: "POST", body: { offsets } });
+  const forgotten = changes.filter(({ offset }) => offset === null);
+  for (const [topic, all] of Map.groupBy(forgotten, (one) => one.topic))
+    for (const some of portions(all, partitionsPerUrlMax)) {
+      const query = new URLSearchParams({ topic });
+      for (const { partition } of some) query.append("partition", String(partition));
+      await client.ask({ ...asked, method: "DELETE", query }).catch(unless("group_id_not_found"));
     }
-  };
-  // First, so that nothing is forgotten where an offset is refused.
-  await commit();
-  const emptied = new Set(
-    changes.filter(({ offset }) => offset === null).map(({ topic }) => topic),
-  );
-  for (const topic of emptied)
-    await client
-      .ask({ ...asked, method: "DELETE", query: new URLSearchParams({ topic }) })
-      .catch(unless("group_id_not_found"));
-  if (emptied.size > 0) await commit();
 }
 
 function placeIn({ partition: place, offset: position }: ConnectorOffset) {
