@@ -56,8 +56,9 @@ export interface FetchRequest {
   /** For who looks into them: batches come without compression, of those that unpack to much a part, and aborted ones
    *  without their records. */
   readonly plain?: boolean;
-  /** Among regions, no leader is asked when this region has more than fits, or more than these many records. */
-  readonly history?: { readonly records: number } | undefined;
+  /** Among regions, no leader is asked when this region has more than fits, or more than these many records. `endsApart`: the
+   *  reader ends each partition by itself, so the leaders are asked about those that are read to their replicas' ends. */
+  readonly history?: { readonly records: number; readonly endsApart?: boolean } | undefined;
 }
 
 export interface FetchedPartition {

@@ -346,8 +346,11 @@ class PendingFetch {
     if (away.length > 1) await Promise.all(away.map((position) => position.askEnd()));
     for (const position of home) position.homeEndMin = position.seen;
     this.#historyAgeMs = await this.#fillWithHistory(home, regions);
-    if (this.#historyAgeMs !== undefined) return;
-    await Promise.all(home.map((position) => position.confirm(regions)));
+    const isHistory = this.#historyAgeMs !== undefined;
+    const endsApart = this.#request.history?.endsApart === true;
+    const unsure = home.filter((position) => !isHistory || (endsApart && !position.hasMore));
+    if (isHistory && unsure.length === 0) return;
+    await Promise.all(unsure.map((position) => position.confirm(regions)));
     await this.fill();
   }
 

@@ -251,7 +251,7 @@ async function read(
     consistency,
     positions,
     rack: limit.rackId,
-    history: { records: Infinity },
+    history: { records: Infinity, endsApart: true },
     isolation: isolationOf(limit.isolationLevel),
     minBytes: limit.minBytes,
     // One whole batch comes in any case (KIP-74).

@@ -3,12 +3,14 @@
 import type { Door } from "../../../edge/server/door.ts";
 import { privateSlice } from "../../../src/bytes/slab-pool.ts";
 import { Addresses } from "../../../src/kafka/addresses.ts";
+import { AnswerRoom } from "../../../src/kafka/answer-room.ts";
 import { Budget } from "../../../src/kafka/budget.ts";
 import { Dispatcher, readHead, type Client } from "../../../src/kafka/dispatcher.ts";
 import { Logins } from "../../../src/kafka/sasl/logins.ts";
 import { Session } from "../../../src/kafka/sasl/session.ts";
 import { Services } from "../../../src/kafka/services.ts";
 import type { RunningNode } from "../../../src/node/node.ts";
+import { Crowd } from "../../../src/sockets/crowd.ts";
 import type { World } from "../../../src/world.ts";
 import { answerOf, requestBytes, type Asked } from "../../kafka/wire-client.ts";
 
@@ -58,7 +60,8 @@ export class KafkaDoor {
   connect(signal = new AbortController().signal): (asked: Asked) => Promise<unknown> {
     const { world, security } = this.#services;
     const session = new Session(new Logins(security, Infinity), { remoteAddress: "" });
-    const client = { budget: new Budget(world), session, signal } as Client;
+    const answerRoom = new AnswerRoom(world, new Crowd(Infinity));
+    const client = { budget: new Budget(world), session, signal, answerRoom } as Client;
     return async (asked) => {
       const frame = privateSlice(new Uint8Array(requestBytes(asked).subarray(4)));
       const { parts } = await this.#dispatcher.answer(readHead(frame.bytes), frame, client);
