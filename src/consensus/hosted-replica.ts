@@ -506,9 +506,10 @@ export class HostedReplica implements Replica, LivenessListener {
       if (this.#ended === null) this.#waiters.failed(error);
       if (!(error instanceof Fault)) throw error;
       if (error.code === "storage_failed") this.#log.feed.retryLater(() => void this.load());
+      if (error.code !== "storage_damaged" || !this.#takesPart) return error;
       // A damaged state is in no list of the journal. Elected, this replica would never become ready.
-      if (error.code === "storage_damaged" && this.#takesPart && !this.#log.isSoleVoter)
-        this.#stepAside(this.#findDamage() ?? { fault: error, votes: true });
+      if (this.#log.isSoleVoter) this.#barriers?.failed(refusalOf(error));
+      else this.#stepAside(this.#findDamage() ?? { fault: error, votes: true });
       return error;
     }
     this.#log.starts.applyLogStart();

@@ -72,4 +72,6 @@ test("a partition whose state is lost for good tells no end at which a reader wo
   expect(await cluster.until(records.currentBounds("t"))).toMatchObject([{ lastStableOffset: 4 }]);
   const fetched = must(await cluster.until(records.fetch(fetchOf("t", at(0, 1)))));
   expect(fetched.partitions).toMatchObject([{ code: "storage_damaged" }]);
+  const linearizable = await cluster.until(records.currentBounds("t", [0], "linearizable"));
+  expect(linearizable).toMatchObject({ code: "storage_damaged" });
 }, 60_000);
