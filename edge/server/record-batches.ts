@@ -75,6 +75,7 @@ export async function writeBatches(call: RouteContext, plan: BatchesPlan): Promi
       timeoutMs: call.services.options.requestTimeoutMs,
       appends,
       trusted: false,
+      sender: appends,
       caller: call.context.request.address,
       idempotency: plan.idempotency(view, body),
     });

@@ -160,7 +160,7 @@ export interface ProduceRequest {
   readonly idempotency?: Idempotency;
   /** Of its transactional batches, which all name one producer. */
   readonly transaction?: InTransaction;
-  /** Whose batches keep their order over several requests, whatever the check of one takes; left out: the request's. */
+  /** Whose batches keep their order, whatever a check or a former leader's refusal takes; left out: a request's, among checks alone. */
   readonly sender?: object;
   /** The client's address, if its batches may name producers: new ones take its share of a full node. */
   readonly caller?: string;

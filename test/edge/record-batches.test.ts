@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test } from "bun:test";
+import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import { batchBytes, buildBatch } from "../../src/records/batch-builder.ts";
 import {
   attribute,
@@ -8,8 +8,11 @@ import {
   stampCrc,
 } from "../../src/records/batch-layout.ts";
 import { joinBytes } from "../../src/bytes/join.ts";
-import { refuse } from "../../src/errors.ts";
+import { granted, refuse } from "../../src/errors.ts";
+import { sleep } from "../../src/world.ts";
+import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { openDoor, overriding, type DoorUnderTest } from "./harness.ts";
+import { createDoor } from "./web-door.ts";
 
 const type = "application/vnd.rivulet.record-batch";
 const path = "/v1/topics/t/partitions/0/records";
@@ -131,6 +134,35 @@ test("no batch lands behind another writer's, though it is where that batch was 
   });
   expect([late.status, await values()]).toEqual([412, ["other"]]);
 });
+
+test("a body's batches keep their order when a former leader refuses the first one late", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const { world, network } = cluster;
+  const { broker, slabs } = cluster.node(1);
+  const configs = { "message.timestamp.type": "LogAppendTime" };
+  granted(await cluster.until(broker.topics.create({ name: "t", replicas: [[2, 3, 1]], configs })));
+  const door = createDoor({ broker, slabs, world, options: {} });
+  const write = async (...each: string[]) => {
+    const body = joinBytes(each.map((value) => batchOf([value]))) as BodyInit;
+    const init = { method: "POST", headers: asBatches, body };
+    return await door.fetch(new Request(`http://localhost${path}`, init));
+  };
+  await cluster.until(write("a"));
+  // The second batch is large, and waits for the thread that checks those.
+  const { large } = broker.internals;
+  const check = large.check.bind(large);
+  spyOn(large, "check")
+    .mockImplementationOnce(check)
+    .mockImplementationOnce((...asked) => sleep(world, 100).then(() => check(...asked)));
+  network.clog(1, 2);
+  const writing = write("b", "c");
+  await world.run(10);
+  void cluster.broker(2).cluster.transferLeadership({ topic: "t", partition: 0 }, 3);
+  await world.run(700);
+  network.unclog(1, 2);
+  expect((await cluster.until(writing)).status).toBe(200);
+  expect(await cluster.until(cluster.read(3, "t"))).toEqual(["a", "b", "c"]);
+}, 30_000);
 
 test("a body is not refused as if nothing had happened while a later batch of it may be written", async () => {
   const outcomes = [
