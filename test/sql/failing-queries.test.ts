@@ -45,3 +45,17 @@ test("so does a view of a stream whose query fails", async () => {
     CREATE ${view.replace("orders", "tiny")} INSERT INTO orders VALUES ('a', 5000)`);
   expect(await answered(sql, warns)).toMatch(/CSAS_TINY.*Cannot process/);
 }, 120_000);
+
+test("a view whose query has not started is not ready, rather than unknown (ksql 6249)", async () => {
+  await using broker = await startBroker();
+  const sql = sqlAt(broker.url);
+  // The query cannot make its topic view.sums beside this one.
+  await broker.createTopic("view_sums");
+  await sql.rows(orders);
+  expect(await (await sql.post({ sql: `CREATE ${view}` })).text()).toContain("has not started yet");
+  expect(await (await sql.post({ sql: select })).json()).toMatchObject({
+    code: "view_unavailable",
+    retryable: true,
+    detail: expect.stringMatching(/SUMS.*SHOW QUERIES/),
+  });
+}, 120_000);
