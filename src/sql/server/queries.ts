@@ -44,7 +44,7 @@ export async function awaitStart(
 }
 
 /**
- * Deletes the state of every query of that sink that the catalogue no longer has, and the sink's view if it is gone.
+ * Deletes the state of every query of that sink that the catalogue no longer has.
  * Called before a query is made, too: the node that dropped the last one may have died half-way. Rejects with a Fault.
  */
 export async function removeLeftovers(
@@ -66,6 +66,23 @@ export async function removeLeftovers(
       { where: "anywhere" },
     );
   }
+}
+
+/**
+ * What an earlier DROP or TERMINATE of that sink has left, if it failed after its write to the catalogue: the rows would be served for
+ * ever, as an app's. A query that lives loses nothing. Rejects with a Fault.
+ */
+export async function finishRemoval(
+  parts: ViewParts & { jobs: Jobs },
+  sink: string,
+): Promise<void> {
+  const { broker, jobs, views } = parts;
+  await removeLeftovers(parts, sink);
+  if (broker.topics.named(topicOfView(sink)) === null) return;
+  const app = await (await views()).appOf(sink);
+  if (app?.replace(/\.\d+$/, "") !== aclNameOf(sink)) return;
+  const { queries } = await StoredCatalogue.read(jobs);
+  if (!queries.map(appOf).includes(app)) await deleteTopic(broker, topicOfView(sink));
 }
 
 /** Throws SqlError (already_exists) while a Streams app has a view of that name. */

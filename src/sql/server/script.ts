@@ -26,7 +26,13 @@ import type { Done, Listing, SqlEvent } from "./events.ts";
 import { excerptFor } from "./excerpt.ts";
 import { describeSource, listSources, listTopics, queriesOf } from "./listings.ts";
 import { pullEvents } from "./pull-events.ts";
-import { awaitStart, checkViewName, removeLeftovers, removeViewName } from "./queries.ts";
+import {
+  awaitStart,
+  checkViewName,
+  finishRemoval,
+  removeLeftovers,
+  removeViewName,
+} from "./queries.ts";
 import { demandToChange, demandToName, showsQuery, type Rights } from "./rights.ts";
 import { checkedSettings, hasEffect, propertiesOf, settingsAfter } from "./settings.ts";
 import { aclNameOf, StoredCatalogue, type Owner } from "./stored-catalogue.ts";
@@ -125,6 +131,7 @@ export class Script {
     while (this.#at < this.statements.length && !signal.aborted) {
       if (this.#at > 0 || this.#request.sql.length > longChars) await step();
       const { statement, text } = this.statements[this.#at];
+      await this.#finishEarlierDrop(statement);
       using turn = this.#conflicts > 0 && needsWorker(statement) ? await turnAt(this.#parts) : null;
       this.#stored = await StoredCatalogue.read(jobs);
       demandToName(rights, statement, this.#stored.catalogue);
@@ -253,9 +260,16 @@ export class Script {
       yield done;
       const next = this.statements.at(++this.#at)?.statement;
       if (next === undefined || signal.aborted) return;
+      await this.#finishEarlierDrop(next);
       demandToName(rights, next, this.#stored.catalogue);
       if (!needsWorker(next) || this.#viewQueryOf(next) !== null) return;
     }
+  }
+
+  async #finishEarlierDrop(statement: Statement): Promise<void> {
+    if (statement.kind !== "dropSource") return;
+    if (this.#parts.rights.may("alter", aclNameOf(statement.name)))
+      await finishRemoval(this.#parts, statement.name);
   }
 
   async #allow({ changes }: ChangePlan): Promise<void> {
