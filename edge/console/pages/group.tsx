@@ -185,6 +185,7 @@ function Findings({ group, rows }: { readonly group: Group; readonly rows: reado
 const partitionColumns = (group: Group): readonly Column<Progress>[] => [
   {
     title: "Partition",
+    class: "yields",
     cell: ({ topic, partition }) => (
       <a href={`${href("topics", topic)}?partition=${partition}`}>
         <PartitionDot partition={partition} /> {topic}

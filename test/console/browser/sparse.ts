@@ -52,6 +52,37 @@ test("an offset behind a recovery's jump is shown whole", async () => {
   expect(await cell.evaluate((one) => one.scrollWidth - one.clientWidth)).toBe(0);
 });
 
+test.each([
+  ["topics/payments.settled/partitions", "2,000,000,000"],
+  ["groups/billing", "2,000,000,001"],
+  ["groups/billing?do=move", "2,000,000,001"],
+])("offsets of ten digits fit 360 px, whole: %s", async (path, offset) => {
+  await using cluster = await startCluster({ nodes: 3 });
+  const topic = "payments.settled";
+  await ask(cluster, `POST /v1/topics/${topic}/records`, { records: [{ value: "new" }] });
+  await ask(cluster, "PATCH /v1/groups/billing/offsets", { topic, to: { offset: 1 } });
+  await using tab = await visit(cluster, "access", { viewport: { ...phone, width: 360 } });
+  await tab.page.route(
+    /\/v1\/(cluster\/partitions|groups\/billing(\/offsets)?$)/,
+    async (route) => {
+      const response = await route.fetch();
+      const body = (await response.text())
+        .replaceAll(/"(offset|highWatermark|old)":1\b/g, '"$1":2000000001')
+        .replaceAll(/"new":\d+/g, '"new":4000000002')
+        .replaceAll('"lagMs":0', '"lagMs":3599000');
+      await route.fulfill({ response, body });
+    },
+  );
+  await tab.page.goto(path);
+  await tab.sees(path.endsWith("move") ? "dialog td.number" : "td.number", offset);
+  await tab.page.evaluate(() => document.fonts.ready);
+  const cut = await tab.page.$$eval(".page, dialog, td.number", (boxes) =>
+    boxes.filter((box) => box.scrollWidth > box.clientWidth).map((box) => box.className),
+  );
+  expect(cut).toEqual([]);
+  await tab.page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
 /** Not the long polls, which are still open when a test ends. */
 const isPage = (url: URL): boolean =>
   url.pathname.endsWith("/records") && !url.searchParams.has("waitMs");
