@@ -115,6 +115,9 @@ export class Reconciler {
   readonly #scrub: LeaderScrub;
   /** Logs to look at. */
   readonly #waiting = new Set<string>();
+  /** Those of them whose replica here has just left. They go first: its successor cannot begin, and the log's leader holds a slot
+   *  for that, while all that wait here may each spend `wakeMs` on an election that nobody can win. */
+  readonly #leftHere = new Set<string>();
   readonly #busy = new Set<string>();
   /** Since when a move, as it is now, has been seen without a leader, monotonic ms. */
   readonly #leaderless = new WeakMap<Reassignment, number>();
@@ -234,9 +237,12 @@ export class Reconciler {
   }
 
   #lookAtMoves({ topic: { topicId, moves }, before, partitions }: TopicChange): void {
-    for (const partition of partitions)
-      if (moves.get(partition) !== before.moves.get(partition))
-        this.#look(logIdOf({ topicId, partition }));
+    for (const partition of partitions) {
+      if (moves.get(partition) === before.moves.get(partition)) continue;
+      const logId = logIdOf({ topicId, partition });
+      if (this.#isGone(logId)) this.#leftHere.add(logId);
+      this.#look(logId);
+    }
   }
 
   #look(logId: string): void {
@@ -259,15 +265,17 @@ export class Reconciler {
     if (this.#closed) return;
     // It waits for no slot: a new node takes no partition before it has the metadata, and gives up after a minute.
     if (this.#waiting.has(controllerLogId)) this.#begin(controllerLogId);
-    for (const logId of this.#waiting) {
-      if (this.#busy.size >= slotsMax || this.#closed) return;
-      this.#begin(logId);
-    }
+    for (const logIds of [this.#leftHere, this.#waiting])
+      for (const logId of logIds) {
+        if (this.#busy.size >= slotsMax || this.#closed) return;
+        this.#begin(logId);
+      }
   }
 
   #begin(logId: string): void {
     if (this.#busy.has(logId)) return;
     this.#waiting.delete(logId);
+    this.#leftHere.delete(logId);
     this.#busy.add(logId);
     void this.#work(logId).finally(() => {
       this.#busy.delete(logId);

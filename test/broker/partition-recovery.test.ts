@@ -170,3 +170,24 @@ test.each(["has failed", "hangs"])("no node is restarted whose disk %s", async (
   });
   expect(ordered(cluster)).toEqual([]);
 });
+
+test("the other replicas of many recovered partitions are made anew within a minute", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const replicas = Array.from({ length: 120 }, () => [3, 2, 1]);
+  const { topicId } = must(
+    await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas })),
+  );
+  const damaged = cluster.nodes.slice(0, 2);
+  await cluster.world.run(5_000);
+  for (const node of damaged)
+    for (const partition of replicas.keys())
+      await cluster.until(node.loseVote(`${topicId}/${partition}`));
+  await restart(cluster, damaged);
+  await cluster.world.run(10_000);
+  must(await cluster.until(recover(cluster, 1), 120_000));
+  await restart(cluster, ordered(cluster));
+  const unsettled = () => cluster.node(3).broker.controller.state.unsettled;
+  expect(unsettled()).toBe(replicas.length);
+  await cluster.world.run(60_000);
+  expect(unsettled()).toBe(0);
+});
