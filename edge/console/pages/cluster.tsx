@@ -231,6 +231,7 @@ function stateOf(row: ClusterPartition, id: number): string {
 export const replicaColumns: readonly Column<ClusterPartition>[] = [
   {
     title: "Leader",
+    class: "wraps",
     cell: ({ leader }) => (leader === null ? <span class="late">none</span> : nodeName(leader)),
   },
   {

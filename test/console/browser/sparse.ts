@@ -57,7 +57,10 @@ test.each([
   ["groups/billing", "2,000,000,001"],
   ["groups/billing?do=move", "2,000,000,001"],
 ])("offsets of ten digits fit 360 px, whole: %s", async (path, offset) => {
-  await using cluster = await startCluster({ nodes: 3 });
+  await using cluster = await startCluster({
+    nodes: 3,
+    regions: ["eu-west", "eu-west", "eu-west"],
+  });
   const topic = "payments.settled";
   await ask(cluster, `POST /v1/topics/${topic}/records`, { records: [{ value: "new" }] });
   await ask(cluster, "PATCH /v1/groups/billing/offsets", { topic, to: { offset: 1 } });
