@@ -5,7 +5,7 @@
 // Promise: each record is written once however often its batch is sent, records of one lane in the order of send();
 // what waits here is bounded. A lane is: by default a topic's records without a partition, and each partition that is
 // named; with {idempotence: "producer"} each partition, where a record that names it may pass one that waits to be placed.
-// A failure that nobody awaited is told by the next flush().
+// A failure is told by the next flush() too, whether it was awaited or not.
 
 import { clientHeaders } from "../contract/names.ts";
 import { gzipped } from "./compression.ts";
