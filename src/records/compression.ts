@@ -9,7 +9,8 @@ import { Buffer } from "node:buffer";
 import process from "node:process";
 import type * as Lz4 from "lz4-napi";
 import type * as Snappy from "snappy";
-import { messageOf, refuse, type Refusal } from "../errors.ts";
+import { faultOf, messageOf, refuse, type Refusal } from "../errors.ts";
+import { lacksDescriptors } from "../late-load.ts";
 import { requireLate } from "../program-files.ts";
 import type { Codec } from "./batch-layout.ts";
 import { lz4Frames, lz4GuessedBytesMax } from "./lz4-frames.ts";
@@ -21,6 +22,12 @@ const zlib = () => process.getBuiltinModule("node:zlib");
 
 const snappy = () => requireLate("snappy") as typeof Snappy;
 const lz4 = () => requireLate("lz4-napi") as typeof Lz4;
+
+/** The codecs whose addon this thread has not loaded yet. */
+const unloaded = new Map<Codec, () => unknown>([
+  ["snappy", snappy],
+  ["lz4", lz4],
+]);
 
 /** Calls to a decoder, 10 to 40 µs each however little they give. */
 export interface DecoderCalls {
@@ -57,21 +64,39 @@ const rows: Readonly<Record<Codec, CodecRow>> = {
   },
 };
 
-/** Compressed bytes, owned by the caller (with `none` the very same array). */
+/** Compressed bytes, owned by the caller (with `none` the very same array). Throws what loadCodec() refuses. */
 export function compress(codec: Codec, bytes: Uint8Array): Uint8Array {
+  const refusal = loadCodec(codec);
+  if (refusal !== null) throw faultOf(refusal);
   return rows[codec].compress(bytes);
 }
 
 /** The decompressed bytes, owned by the caller (with `none` the very same array). Refuses `message_too_large` beyond
  *  bytesMax (a client that hears it sends smaller batches), `invalid_record` when the data is broken, cut off or followed
- *  by more. Adds to `calls`. */
+ *  by more, and what loadCodec() does. Adds to `calls`. */
 export function decompress(
   codec: Codec,
   bytes: Uint8Array,
   bytesMax: number,
   calls: DecoderCalls = { count: 0 },
 ): Uint8Array | Refusal {
-  return rows[codec].decompress(bytes, bytesMax, calls);
+  return loadCodec(codec) ?? rows[codec].decompress(bytes, bytesMax, calls);
+}
+
+/** null: the codec works. Else `storage_failed`, for the fault is the node's: a producer that heard `invalid_record` would drop
+ *  its records. It does not try without descriptors, since that load would have failed for good (late-load.ts). */
+export function loadCodec(codec: Codec): Refusal | null {
+  const load = unloaded.get(codec);
+  if (load === undefined) return null;
+  const failed = (why: string) => refuse("storage_failed", `Cannot load codec ${codec}: ${why}`);
+  if (lacksDescriptors()) return failed("the process has no file descriptors left");
+  try {
+    load();
+  } catch (thrown) {
+    return failed(messageOf(thrown));
+  }
+  unloaded.delete(codec);
+  return null;
 }
 
 /** Each block is a call to the decoder, so it counts as this much: a megabyte of tiny ones took a second. Writers put 32 KB in one. */

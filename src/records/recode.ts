@@ -14,14 +14,16 @@ import {
   withRecords,
   type Codec,
 } from "./batch-layout.ts";
-import { compress, decompress } from "./compression.ts";
+import { compress, decompress, loadCodec } from "./compression.ts";
 
-/** Owned by the caller. `message_too_large` when the records unpack to more than `decodedBytesMax`. */
+/** Owned by the caller. `message_too_large` when the records unpack to more than `decodedBytesMax`; refuses what
+ *  loadCodec() does. */
 export function recodeBatch(
   bytes: Uint8Array,
   of: { readonly from: Codec; readonly to: Codec; readonly decodedBytesMax: number },
 ): Uint8Array<ArrayBuffer> | Refusal {
-  const records = decompress(of.from, bytes.subarray(batchHeaderBytes), of.decodedBytesMax);
+  const records =
+    loadCodec(of.to) ?? decompress(of.from, bytes.subarray(batchHeaderBytes), of.decodedBytesMax);
   if (!(records instanceof Uint8Array)) return records;
   const attributes = int16At(bytes, field.attributes) & ~attribute.codec;
   const batch = withRecords(bytes, [compress(of.to, records)], attributes | codecNumbers[of.to]);

@@ -10,7 +10,7 @@
 // Promise: a pass may end after any file, for a tombstone or marker never goes before the records that it ends. It needs
 // nothing but the log and its job. Left to others: when and how far (log-cleaner.ts), the files (segment-keeper.ts).
 
-import { Fault } from "../../errors.ts";
+import { Fault, faultOf } from "../../errors.ts";
 import { limits } from "../../limits.ts";
 import {
   eachBatch,
@@ -298,6 +298,8 @@ class CleanPass {
   #records(entry: LogEntry, header: BatchHeader): RecordCursor {
     const records = openInspected(entry.batch!.bytes, header, limits);
     if (!records.ok) {
+      // A codec that could not be loaded is no damage.
+      if (records.code === "storage_failed") throw faultOf(records);
       const offsets = `offsets ${header.baseOffset} to ${header.baseOffset + header.lastOffsetDelta}`;
       throw unreadable(entry.index, `${offsets}: ${records.detail}`);
     }
