@@ -350,6 +350,8 @@ class PendingFetch {
     const endsApart = this.#request.history?.endsApart === true;
     const unsure = home.filter((position) => !isHistory || (endsApart && !position.hasMore));
     if (isHistory && unsure.length === 0) return;
+    // Read on, they might get to their replicas' ends, of which no leader was asked.
+    for (const position of home) position.full ||= isHistory && position.hasMore;
     await Promise.all(unsure.map((position) => position.confirm(regions)));
     await this.fill();
   }
