@@ -47,14 +47,26 @@ export function derivedConfigs(target: string, inputs: readonly Input[]): Record
   return { "placement.only": regions.join(), ...survive };
 }
 
-/** Throws the Fault invalid_config if `target` may lie where `input` may not, and nobody has said so: a reader may have made it. */
+/** Throws the Fault invalid_config if `target` may lie where `input` may not, and nobody has said so: a reader may have made it.
+ *  And while it still lies there, though its own placement.only forbids it. `liesIn`: the regions of its replicas; null: none. */
 export function checkPlaced(
-  target: { readonly name: string; readonly configs: Configs },
+  target: {
+    readonly name: string;
+    readonly configs: Configs;
+    readonly liesIn: readonly (string | null)[];
+  },
   { name, restriction }: Input,
 ): void {
-  if (restriction?.isOwn !== true || onlyOf(target.configs).source === "topic") return;
+  if (restriction?.isOwn !== true) return;
   const { regions } = restriction;
-  if (restrictionOf(target.configs)?.regions.every((one) => regions.includes(one))) return;
-  const detail = `${name} has placement.only=${regions.join()}, and ${target.name} has none of its own. Give it that one, or another such as "all"`;
-  throw new Fault("invalid_config", detail);
+  const own = restrictionOf(target.configs);
+  const isNamed = onlyOf(target.configs).source === "topic";
+  const why = `${name} has placement.only=${regions.join()}, and ${target.name}`;
+  if (!isNamed && own?.regions.every((one) => regions.includes(one)) !== true) {
+    const detail = `${why} has none of its own. Give it that one, or another such as "all"`;
+    throw new Fault("invalid_config", detail);
+  }
+  const allowed = new Set<string | null>([...regions, ...(own?.regions ?? target.liesIn)]);
+  if (!target.liesIn.every((one) => allowed.has(one)))
+    throw new Fault("invalid_config", `${why} has replicas elsewhere that have yet to move`);
 }

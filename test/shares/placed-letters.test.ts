@@ -63,3 +63,31 @@ test.each(["eu", "all"])(
     expect(await queue.deadLetters()).toMatchObject([{ value: "secret" }]);
   },
 );
+
+test("they wait until the replicas of their topic have left the regions that it no longer allows", async () => {
+  const queue = await Queue.of({
+    nodes: 4,
+    regions: ["us", "us", "us", "eu"],
+    partitions: 9,
+    configs: { "placement.only": "eu" },
+  });
+  const { cluster, broker } = queue;
+  const replicas = Array.from({ length: 9 }, () => [1, 2, 3]);
+  const made = broker.topics.create({ name: deadLetterTopic, replicas });
+  const { topicId } = must(await cluster.until(made));
+  // Four partitions move to a node at a time: the last one's turn comes late.
+  await queue.send(["secret"], 8);
+  const leased = await queue.lease({ deadLetterTopic, waitMs: 5_000 });
+  cluster.node(4).diskMs.append = 100;
+  must(
+    await cluster.until(broker.topics.alterConfigs(deadLetterTopic, { "placement.only": "eu" })),
+  );
+  await queue.settle(leased, { type: "reject" });
+  const holders = new Set<number>();
+  for (let ms = 0; ms < 30_000 && !holders.has(4); ms += 20) {
+    await cluster.world.run(20);
+    for (const { nodeId, host } of cluster.nodes)
+      if ((host.replica(`${topicId}/8`)?.highWatermark ?? 0) > 0) holders.add(nodeId);
+  }
+  expect([...holders]).toEqual([4]);
+});

@@ -6,6 +6,9 @@
 // record that the log has no more, or that is too large for the topic, leaves its headers alone.
 
 import { encodeUtf8 } from "../../bytes/unicode.ts";
+import { idsOf } from "../../cluster/layout.ts";
+import { regionOf } from "../../cluster/regions.ts";
+import { withLeaving } from "../../cluster/topic-state.ts";
 import { checkPlaced, derivedConfigs, restrictionOf } from "../../derived-placement.ts";
 import { granted } from "../../errors.ts";
 import { batchBytes, type NewRecord } from "../../records/batch-builder.ts";
@@ -83,8 +86,12 @@ async function targetOf(parts: LetterParts, origin: Origin): Promise<TopicView> 
   }
   const view = granted(found);
   const [source, target] = [topics.byName(origin.topic), topics.byName(view.name)];
-  if (origin.copiesRecord && source && target)
-    checkPlaced(topics.describe(target), inputOf(source));
+  if (!origin.copiesRecord || !source || !target) return view;
+  const holders = idsOf(withLeaving(target.state, origin.partition % view.partitions));
+  const liesIn = parts.cluster
+    .nodes()
+    .flatMap(({ nodeId, region }) => (holders.includes(nodeId) ? [regionOf(region)] : []));
+  checkPlaced({ ...topics.describe(target), liesIn }, inputOf(source));
   return view;
 }
 
