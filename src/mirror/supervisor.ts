@@ -119,7 +119,9 @@ export class Supervisor {
         const copy = await this.#step(source);
         if (copy) copies.set(source.name, copy);
         const isNew = this.#topicIdOf(source) !== before;
-        if (isNew && (source.ends?.some((end) => end > 0) ?? true)) this.#completeAt = null;
+        // The goal may lack the topic, though its records are older: the key may not have had the right to read it.
+        if (isNew && (source.ends?.some((end) => end > 0) ?? true))
+          [this.#completeAt, this.#goal] = [null, null];
       }),
     );
     this.#copies = copies;

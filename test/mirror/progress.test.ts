@@ -124,3 +124,23 @@ test("a mirror claims nothing while a copy that was made anew lacks its records"
   await world.run(30_000);
   expect(completeAt()).toBeGreaterThan(mendedAt);
 });
+
+test("a mirror claims nothing while the copy of an old topic that it may read at last lacks its records", async () => {
+  const { sites, world, a, b } = await mirrored();
+  const checks = (["allows", "authorize"] as const).map((check) =>
+    spyOn(a.security, check).mockImplementation(
+      (_, __, resource) => resource.type !== "topic" || resource.name !== "t2",
+    ),
+  );
+  granted(await world.until(a.broker.topics.create({ name: "t2", partitions: 1 })));
+  await world.until(a.broker.records.produce(produce("t2", keyedBatch(["a"]))));
+  await world.run(70_000);
+  sites.lostVerb = "fetch";
+  for (const check of checks) check.mockRestore();
+  await world.run(5_000);
+  expect(b.broker.topics.named("t2")).not.toBeNull();
+  expect(b.mirrors.list()[0].completeAt).toBeNull();
+  sites.lostVerb = "";
+  await world.run(30_000);
+  expect(b.mirrors.list()[0].completeAt).not.toBeNull();
+});
