@@ -203,11 +203,10 @@ test("an offset may be forgotten before the sink has committed any", async () =>
 
 test("forgetting one offset keeps the topic's others, though every later request fails", async () => {
   await client.admin.ensureTopic("two", { partitions: 2 });
-  const at = (kafka_partition: number, offset: { kafka_offset: number } | null) => {
-    return { partition: { kafka_topic: "two", kafka_partition }, offset };
-  };
   const asked = { name: "two", spec: specOf("two"), tasks: 1 };
-  const both = [0, 1].map((partition) => at(partition, { kafka_offset: 0 }));
+  const both = [0, 1].map((kafka_partition) => {
+    return { partition: { kafka_topic: "two", kafka_partition }, offset: { kafka_offset: 0 } };
+  });
   await alterOffsets(client, { ...asked, offsets: both }, 0);
   let isCut = false;
   const ask: typeof client.ask = (request) => {
@@ -221,6 +220,6 @@ test("forgetting one offset keeps the topic's others, though every later request
       return typeof member === "function" ? member.bind(client) : member;
     },
   });
-  await alterOffsets(cut, { ...asked, offsets: [at(0, null)] }, 0).catch(String);
+  await alterOffsets(cut, { ...asked, offsets: [{ ...both[0], offset: null }] }, 0).catch(String);
   expect(await offsetsOf(client, asked)).toEqual([both[1]]);
 });

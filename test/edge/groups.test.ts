@@ -537,18 +537,14 @@ describe("offsets without membership", () => {
     expect(await offsets()).toEqual({ 0: 2, 1: 0 });
   });
 
-  test("are deleted by partition", async () => {
-    const remove = "DELETE /v1/groups/billing/offsets?topic=orders&partition=1";
-    await ask("offsets", { offsets: [{ ...place(1), offset: 0 }] });
-    expect((await node.ask(remove)).json).toMatchObject({ deleted: 1 });
-    expect(Object.keys(await offsets())).toEqual(["0"]);
-  });
-
-  test("are deleted by topic, but not under a member's feet", async () => {
+  test("are deleted by partition or topic, but not under a member's feet", async () => {
     const remove = "DELETE /v1/groups/billing/offsets?topic=orders";
     const member = await join();
     expect((await node.ask(remove)).json.code).toBe("group_subscribed_to_topic");
     await ask("leave", { token: member["token"], done: false });
+    expect((await node.ask(`${remove}&partition=1`)).json).toMatchObject({ deleted: 1 });
+    expect(await offsets()).toEqual({ 0: 2 });
+    await ask("offsets", { offsets: [{ ...place(1), offset: 0 }] });
     expect((await node.ask(remove)).json).toMatchObject({ deleted: 2 });
     expect(await offsets()).toEqual({});
   });
