@@ -1,7 +1,7 @@
 // A DROP that fails after its write to the catalogue, as when a node falls silent.
 
 import { expect, spyOn, test } from "bun:test";
-import { Fault } from "../../src/errors.ts";
+import { Fault, refuse } from "../../src/errors.ts";
 import { startSecureNode } from "../security/secure-node.ts";
 import { orders, revenue, sqlAt } from "./node-sql.ts";
 
@@ -32,6 +32,58 @@ test.each([
     await sql.refusal(second);
     expect(await sql.refusal("SELECT total FROM revenue")).toContain("does not exist");
     expect(left()).toBe(0);
+  },
+  120_000,
+);
+
+test("a table whose leftovers cannot be deleted leaves the catalogue all the same", async () => {
+  await using node = await startSecureNode({ settings: { "delete.topic.enable": "false" } });
+  const sql = sqlAt(node.url, node.admin);
+  await sql.rows(`${orders} ${revenue}`);
+  expect(await sql.refusal("TERMINATE ALL")).toContain("delete.topic.enable");
+  expect(await sql.refusal("DROP TABLE revenue")).toContain("delete.topic.enable");
+  expect(await sql.refusal("DESCRIBE revenue")).toContain("does not exist");
+}, 120_000);
+
+test("a DROP ends a query whose view's topic cannot be read", async () => {
+  await using node = await startSecureNode();
+  const sql = sqlAt(node.url, node.admin);
+  const { records } = node.node.broker;
+  await sql.rows(`${orders} ${revenue}`);
+  const currentBounds = records.currentBounds.bind(records);
+  using bounds = spyOn(records, "currentBounds");
+  bounds.mockImplementation(async (topic, ...rest) =>
+    topic === "view.revenue"
+      ? refuse("not_leader_or_follower", "It is offline")
+      : await currentBounds(topic, ...rest),
+  );
+  expect(await sql.refusal("DROP TABLE revenue")).toContain("It is offline");
+  expect(await sql.rows("SHOW QUERIES")).toEqual([]);
+}, 120_000);
+
+test.each(["first", "repeated"])(
+  "a table that is made while a %s DROP deletes the former one's name keeps its view",
+  async (which) => {
+    await using node = await startSecureNode();
+    const sql = sqlAt(node.url, node.admin);
+    const { topics } = node.node.broker;
+    await sql.rows(`${orders} ${revenue} INSERT INTO orders VALUES ('a', 1)`);
+    const deleteTopic = topics.delete.bind(topics);
+    using deletion = spyOn(topics, "delete");
+    if (which === "repeated") {
+      deletion.mockRejectedValueOnce(new Fault("node_unreachable", "It has fallen silent"));
+      expect(await sql.refusal("DROP TABLE revenue")).toContain("node_unreachable");
+    }
+    deletion.mockImplementation(async (name, meant) => {
+      if (name === "view.revenue") {
+        deletion.mockImplementation(deleteTopic);
+        await sql.rows(revenue);
+        await sql.until("SELECT total FROM revenue", [[1]]);
+      }
+      return await deleteTopic(name, meant);
+    });
+    await sql.rows("DROP TABLE IF EXISTS revenue");
+    expect(await sql.rows("SELECT total FROM revenue")).toEqual([[1]]);
   },
   120_000,
 );

@@ -17,6 +17,8 @@ interface ViewParts {
   readonly views: () => Promise<Views>;
 }
 
+type RemovalParts = ViewParts & { readonly jobs: Jobs };
+
 export async function factsOf(jobs: Jobs, spec: JobSpec<PersistentQuery>): Promise<QueryFacts> {
   const status = await jobs.status(spec);
   const gone = { state: "stopped", nodeId: null, trace: null, warnings: [], report: {} } as const;
@@ -44,13 +46,15 @@ export async function awaitStart(
 }
 
 /**
- * Deletes the state of every query of that sink that the catalogue no longer has.
- * Called before a query is made, too: the node that dropped the last one may have died half-way. Rejects with a Fault.
+ * Deletes the state of every query of that sink that the catalogue no longer has, and its view's name. A query that lives loses nothing.
+ * Called before a query is made, too: the node that dropped the last one may have died half-way, or be at it still. Rejects with a Fault.
  */
-export async function removeLeftovers(
-  { broker, jobs }: { broker: Broker; jobs: Jobs },
-  sink: string,
-): Promise<void> {
+export async function removeLeftovers(parts: RemovalParts, sink: string): Promise<void> {
+  await removeStates(parts, sink);
+  await removeViewName(parts, sink);
+}
+
+async function removeStates({ broker, jobs }: RemovalParts, sink: string): Promise<void> {
   const prefix = `${aclNameOf(sink)}.`;
   // Topics first: the catalogue that is read afterwards has every query that made one of them.
   const { items } = broker.topics.list({ prefix, after: "", limit: 1_000, internal: false });
@@ -68,21 +72,15 @@ export async function removeLeftovers(
   }
 }
 
-/**
- * What an earlier DROP or TERMINATE of that sink has left, if it failed after its write to the catalogue: the rows would be served for
- * ever, as an app's. A query that lives loses nothing. Rejects with a Fault.
- */
-export async function finishRemoval(
-  parts: ViewParts & { jobs: Jobs },
-  sink: string,
-): Promise<void> {
-  const { broker, jobs, views } = parts;
-  await removeLeftovers(parts, sink);
-  if (broker.topics.named(topicOfView(sink)) === null) return;
+/** The topic by which a name finds its view, if it leads to a former query of that sink: the node's rights reach other people's too. */
+async function removeViewName({ broker, jobs, views }: RemovalParts, sink: string): Promise<void> {
+  // Its id first: a query that is made meanwhile deletes this topic itself, and claims the name in a new one.
+  const topic = broker.topics.named(topicOfView(sink));
+  if (topic === null) return;
   const app = await (await views()).appOf(sink);
   if (app?.replace(/\.\d+$/, "") !== aclNameOf(sink)) return;
   const { queries } = await StoredCatalogue.read(jobs);
-  if (!queries.map(appOf).includes(app)) await deleteTopic(broker, topicOfView(sink));
+  if (!queries.map(appOf).includes(app)) await deleteTopic(broker, topic.name, topic.topicId);
 }
 
 /** Throws SqlError (already_exists) while a Streams app has a view of that name. */
@@ -94,17 +92,11 @@ export async function checkViewName({ broker, views }: ViewParts, name: string):
     fail("already_exists", `A Streams app has a view called ${printName(name)} already`);
 }
 
-/** Deletes the topic by which a name finds its view, if it leads to that query: the node's rights reach other people's too. */
-export async function removeViewName(
-  { broker, views }: ViewParts,
-  spec: JobSpec<PersistentQuery>,
+async function deleteTopic(
+  broker: Broker,
+  name: string,
+  topicId = broker.topics.named(name)?.topicId,
 ): Promise<void> {
-  const { name } = spec.config.sink;
-  if ((await (await views()).appOf(name)) === appOf(spec))
-    await deleteTopic(broker, topicOfView(name));
-}
-
-async function deleteTopic(broker: Broker, name: string): Promise<void> {
-  const deleted = await broker.topics.delete(name, { topicId: broker.topics.named(name)?.topicId });
+  const deleted = await broker.topics.delete(name, { topicId });
   if (deleted.ok || deleted.code !== "unknown_topic_or_partition") granted(deleted);
 }

@@ -10,8 +10,10 @@
 
 import type { SqlRequest, SqlSettings } from "../../../edge/contract/sql-lines.ts";
 import type { Broker } from "../../broker/broker.ts";
-import { Fault } from "../../errors.ts";
+import { catchUpWith } from "../../broker/late-metadata.ts";
+import { Fault, granted } from "../../errors.ts";
 import type { Jobs } from "../../jobs/job.ts";
+import { topicOfView } from "../../views/table.ts";
 import type { Views } from "../../views/views.ts";
 import { within, type World } from "../../world.ts";
 import type { CatalogueChange, Settings } from "../catalogue.ts";
@@ -26,13 +28,7 @@ import type { Done, Listing, SqlEvent } from "./events.ts";
 import { excerptFor } from "./excerpt.ts";
 import { describeSource, listSources, listTopics, queriesOf } from "./listings.ts";
 import { pullEvents } from "./pull-events.ts";
-import {
-  awaitStart,
-  checkViewName,
-  finishRemoval,
-  removeLeftovers,
-  removeViewName,
-} from "./queries.ts";
+import { awaitStart, checkViewName, removeLeftovers } from "./queries.ts";
 import { demandToChange, demandToName, showsQuery, type Rights } from "./rights.ts";
 import { checkedSettings, hasEffect, propertiesOf, settingsAfter } from "./settings.ts";
 import { aclNameOf, StoredCatalogue, type Owner } from "./stored-catalogue.ts";
@@ -131,9 +127,9 @@ export class Script {
     while (this.#at < this.statements.length && !signal.aborted) {
       if (this.#at > 0 || this.#request.sql.length > longChars) await step();
       const { statement, text } = this.statements[this.#at];
-      await this.#finishEarlierDrop(statement);
       using turn = this.#conflicts > 0 && needsWorker(statement) ? await turnAt(this.#parts) : null;
       this.#stored = await StoredCatalogue.read(jobs);
+      await this.#finishEarlierDrop(statement);
       demandToName(rights, statement, this.#stored.catalogue);
       const settings = { ...this.#settings.properties, ...doorSettings };
       const viewQuery = this.#viewQueryOf(statement);
@@ -266,10 +262,12 @@ export class Script {
     }
   }
 
+  /** A source that is there leaves the catalogue first: what cannot be deleted must not keep its query running. */
   async #finishEarlierDrop(statement: Statement): Promise<void> {
-    if (statement.kind !== "dropSource") return;
+    if (statement.kind !== "dropSource" || this.#stored.catalogue.sources.has(statement.name))
+      return;
     if (this.#parts.rights.may("alter", aclNameOf(statement.name)))
-      await finishRemoval(this.#parts, statement.name);
+      await removeLeftovers(this.#parts, statement.name);
   }
 
   async #allow({ changes }: ChangePlan): Promise<void> {
@@ -280,19 +278,19 @@ export class Script {
 
   /** False: the catalogue is no longer the one that the changes were planned against. */
   async #commit(changes: readonly CatalogueChange[]): Promise<boolean> {
-    const { owner } = this.#parts;
+    const { broker, owner } = this.#parts;
     const before = this.#stored;
-    const queries = changes.flatMap((one) => (one.of === "queries" ? [one] : []));
-    for (const { value } of queries)
-      if (value !== null) await removeLeftovers(this.#parts, value.sink.name);
+    for (const { of, value } of changes)
+      if (of === "queries" && value !== null) await removeLeftovers(this.#parts, value.sink.name);
     if (!this.#took(changes.length > 0 ? await before.change(changes, owner) : before))
       return false;
-    for (const { name, value } of queries) {
-      if (value !== null) continue;
-      const spec = before.query(name);
-      const { sink, role } = spec.config;
-      await removeLeftovers(this.#parts, sink.name);
-      if (role !== "insert" && sink.view !== undefined) await removeViewName(this.#parts, spec);
+    for (const { of, name, value } of changes) {
+      if (value !== null || of === "types") continue;
+      const sink = of === "queries" ? before.query(name).config.sink : null;
+      // The query may have made its topics through another node a moment ago.
+      if (sink?.view !== undefined)
+        granted(await catchUpWith(broker, [{ topic: topicOfView(sink.name) }]));
+      await removeLeftovers(this.#parts, sink?.name ?? name);
     }
     return true;
   }
