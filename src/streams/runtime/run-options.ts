@@ -61,10 +61,11 @@ const choices = {
   from: ["earliest", "latest"],
 } as const;
 
-export const appNameRule = 'up to 100 letters, digits, ".", "_" and "-", without "-repartition"';
+export const appNameRule =
+  'up to 100 letters, digits, ".", "_" and "-", without "-repartition", and not sql.NAME.NUMBER';
 export const isAppName = (name: string): boolean =>
-  // All topics `x-repartition-*` belong to the app x, whose reset deletes them.
-  /^(?!\.\.?$)[\w.-]{1,100}$/.test(name) && !/.-repartition(-|$)/.test(name);
+  // All topics `x-repartition-*` belong to the app x, whose reset deletes them; so does a DROP the changelogs of SQL.
+  /^(?!\.\.?$)[\w.-]{1,100}$/.test(name) && !/.-repartition(-|$)|^sql\.[\w-]+\.\d+$/.test(name);
 
 /** Gives the number of shards. Throws TypeError. */
 export function checkRunnable(

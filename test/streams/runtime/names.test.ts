@@ -15,6 +15,11 @@ test("no app runs under a name whose topics the reset of another would delete", 
   for (const name of ["x-repartitioner", "repartition-x"]) expect(shardsOf(name)).toBe(1);
 });
 
+test("no app runs under a name whose changelog a DROP in SQL would delete", () => {
+  expect(() => shardsOf("sql.foo.1")).toThrow("sql.NAME.NUMBER");
+  for (const name of ["sql.foo", "sql.foo.v1", "mysql.foo.1"]) expect(shardsOf(name)).toBe(1);
+});
+
 test("an aggregate may be named __proto__", () => {
   const whole = sideBySide({ ["__proto__"]: count() });
   expect(JSON.stringify(whole.add(whole.init(), 1))).toBe('{"__proto__":1}');
