@@ -25,7 +25,8 @@ const subjectOf = (server: PostgresServer): Subject => ({
   collatedText: 'text COLLATE "en-x-icu"',
 });
 
-const server = await startPostgres(programs);
+// Each trial leaves its slot.
+const server = await startPostgres(programs, { max_replication_slots: "80" });
 const subject = subjectOf(server);
 afterAll(() => server.stop());
 
@@ -216,6 +217,64 @@ test("a filtered publication holds the captured tables alone, partitions under t
     "shop.public.items",
   ]);
 });
+
+const only = (table: string) => ({
+  "publication.autocreate.mode": "filtered",
+  "table.include.list": `public.${table}`,
+});
+
+test("a filtered publication keeps the tables of another connector", async () => {
+  const setup = `${items}; CREATE TABLE other (id int PRIMARY KEY)`;
+  await using trial = await trialOf(subject, setup, only("items"));
+  const first = await trial.reading.start();
+  const slot = { "slot.name": `${trial.database}_second` };
+  await using second = new Reading(postgres, { ...first.raw, ...only("other"), ...slot });
+  await second.start();
+  await trial.run("INSERT INTO items VALUES (2, 0)");
+  await first.stop();
+  await first.start();
+  await trial.run("INSERT INTO other VALUES (7); INSERT INTO items VALUES (3, 0)");
+  await first.until(() => story(first).includes("c3"));
+  expect(story(first)).toEqual(["r1", "c2", "c3"]);
+  await second.until(() => story(second).length > 0);
+  expect([story(second), [...first.warnings], [...second.warnings]]).toEqual([["c7"], [], []]);
+});
+
+test("a filtered publication that gains a table late tells of it, and keeps its row filters", async () => {
+  const setup = `${items}; CREATE PUBLICATION dbz_publication FOR TABLE items ${Number(version) >= 150_000 ? "WHERE (id <> 2)" : ""}`;
+  await using trial = await trialOf(subject, setup, { "publication.autocreate.mode": "filtered" });
+  const { reading, run } = trial;
+  await reading.start();
+  await run("CREATE TABLE late (id int PRIMARY KEY); INSERT INTO late VALUES (7)");
+  const published = "SELECT * FROM pg_publication_tables WHERE tablename = 'items'";
+  const before = await run(published);
+  await reading.stop();
+  await reading.start();
+  await reading.until(async () => (await run("SELECT FROM pg_publication_tables")).length === 2);
+  await run("INSERT INTO late VALUES (8)");
+  await reading.until(() => story(reading).includes("c8"));
+  expect(reading.warnings.get("published late")).toContain("public.late");
+  expect(await run(published)).toEqual(before);
+});
+
+test.each([
+  ["public.parts", "false", "public.parts"],
+  ["public.parts_0", "true", "public.parts_0"],
+  ["public.parts.*", "false", undefined],
+  ["public.parts.*", "true", undefined],
+])(
+  "a list with %s, via the root: %s, is warned of if it misses the changes",
+  async (listed, viaRoot, named) => {
+    await using trial = await trialOf(
+      subject,
+      `${items}; CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY HASH (id);
+     CREATE TABLE parts_0 PARTITION OF parts FOR VALUES WITH (MODULUS 1, REMAINDER 0)`,
+      { "table.include.list": `public.items,${listed}`, "publish.via.partition.root": viaRoot },
+    );
+    const { warnings } = await trial.reading.start();
+    expect(warnings.get("partitions")?.match(/public\.\w+/)?.[0]).toBe(named);
+  },
+);
 
 test("a key that the log does not tell is not made up", async () => {
   await using trial = await trialOf(

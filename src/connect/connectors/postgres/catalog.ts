@@ -16,6 +16,8 @@ export interface CatalogTable extends TableName {
   readonly oid: number;
   readonly isPartitioned: boolean;
   readonly isPartition: boolean;
+  /** The oid of the topmost partitioned table above it, else its own. */
+  readonly root: number;
   /** It has a replica identity, without which PostgreSQL refuses to update or delete its rows once it is published. */
   readonly isIdentified: boolean;
   /** The columns of its primary key that are not generated, if that is its replica identity. */
@@ -66,7 +68,7 @@ export class Catalog {
   allTables(): Promise<CatalogTable[]> {
     return this.#json<CatalogTable>(`
       SELECT c.oid::int8, n.nspname AS schema, c.relname AS name, c.relkind = 'p' AS "isPartitioned",
-        c.relispartition AS "isPartition", to_json(p) AS published,
+        c.relispartition AS "isPartition", coalesce(pg_partition_root(c.oid)::oid, c.oid)::int8 AS root, to_json(p) AS published,
         ARRAY(SELECT a.attname FROM pg_constraint k JOIN pg_attribute a ON a.attrelid = k.conrelid AND a.attnum = ANY (k.conkey)
           WHERE k.conrelid = c.oid AND k.contype = 'p' AND c.relreplident = 'd' AND a.attgenerated = '') AS "keyNames",
         c.relreplident = 'f' OR EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indimmediate

@@ -23,7 +23,6 @@ export async function preparePublication(
   const viaRoot =
     found === undefined ? config["publish.via.partition.root"] : found.pubviaroot === "t";
   const wanted = (await catalog.tables()).filter((table) => isSent(table, { viaRoot }));
-  const tables = `TABLE ${wanted.map((table) => `ONLY ${quoteTable(table)}`).join(", ")}`;
   if (mode === "filtered" && wanted.length === 0)
     throw new Error(
       `Cannot make the publication ${name}: no table is captured. See to table.include.list, whose names have their schema: public.orders`,
@@ -33,19 +32,17 @@ export async function preparePublication(
       throw new Error(
         `The publication ${name} is not there. Run CREATE PUBLICATION ${quoteName(name)} FOR TABLE …, or change publication.autocreate.mode`,
       );
-    const scope = { all_tables: "FOR ALL TABLES", filtered: `FOR ${tables}`, no_tables: "" }[mode];
+    const filtered = `FOR ${tableList(wanted)}`;
+    const scope = { all_tables: "FOR ALL TABLES", filtered, no_tables: "" }[mode];
     const options = viaRoot ? "WITH (publish_via_partition_root = true)" : "";
     await connection.query(`CREATE PUBLICATION ${quoteName(name)} ${scope} ${options}`);
-  } else if (mode === "filtered" && found.puballtables === "f") {
-    const members = await connection.query(
-      `SELECT FROM pg_publication_tables WHERE pubname = ${quoteText(name)}`,
-    );
-    if (members.length !== wanted.length || wanted.some(({ published }) => published === null))
-      await connection.query(`ALTER PUBLICATION ${quoteName(name)} SET ${tables}`);
-  }
-  const sent = (await catalog.allTables()).filter((table) => isSent(table, { viaRoot }));
+  } else if (mode === "filtered" && found.puballtables === "f")
+    await addTables(context, connection, wanted);
+  const all = await catalog.allTables();
+  const sent = all.filter((table) => isSent(table, { viaRoot }));
   checkColumnLists(context, sent);
   warnOfTables(context, sent, await catalog.unlogged());
+  warnOfPartitions(context, all, { viaRoot });
   const lacking = Object.entries(operations)
     .filter(
       ([op, word]) => found?.[`pub${word}`] === "f" && !config["skipped.operations"].includes(op),
@@ -62,6 +59,48 @@ export async function preparePublication(
 /** Changes come under the name of a partition, or of its root. */
 export function isSent(table: CatalogTable, { viaRoot }: { readonly viaRoot: boolean }): boolean {
   return viaRoot ? !table.isPartition : !table.isPartitioned;
+}
+
+/** Takes none out: another connector may follow the same publication, and would miss their changes without a sign. */
+async function addTables(
+  context: PostgresContext,
+  connection: Connection,
+  wanted: readonly CatalogTable[],
+): Promise<void> {
+  const { config } = context;
+  const missing = wanted.filter(({ published }) => published === null);
+  const name = quoteName(config["publication.name"]);
+  if (missing.length > 0)
+    await connection.query(`ALTER PUBLICATION ${name} ADD ${tableList(missing)}`);
+  const hasBegun = context.offset({ server: config["topic.prefix"] }) !== null;
+  context.warn(
+    "published late",
+    missing.length > 0 && hasBegun
+      ? `Captured only from this task's start on, for the publication lacked them: ${namesOf(missing)}. Their earlier rows need a new snapshot`
+      : null,
+  );
+}
+
+/** The lists name a table whose changes come under another name, and no such name. */
+function warnOfPartitions(
+  context: PostgresContext,
+  all: readonly CatalogTable[],
+  { viaRoot }: { readonly viaRoot: boolean },
+): void {
+  const { config } = context;
+  const sent = all.filter((table) => isSent(table, { viaRoot }));
+  const unheard = new Set(sent.map(({ root }) => root));
+  for (const table of sent) if (isCaptured(config, table)) unheard.delete(table.root);
+  const misnamed = all.filter(
+    (table) => table.published === null && unheard.has(table.root) && isCaptured(config, table),
+  );
+  const cure = viaRoot
+    ? "their root's name. Name that in table.include.list"
+    : `their partitions' names. Name those in table.include.list, or run ALTER PUBLICATION ${quoteName(config["publication.name"])} SET (publish_via_partition_root = true)`;
+  context.warn(
+    "partitions",
+    misnamed.length === 0 ? null : `Not captured: ${namesOf(misnamed)}. Changes come under ${cure}`,
+  );
 }
 
 /** The log marks the part of a key that a list holds as if it were the whole. */
@@ -91,11 +130,7 @@ function warnOfTables(
     concerned: readonly TableName[],
     sentence: (names: string) => string,
   ): void => {
-    const names = concerned
-      .slice(0, 10)
-      .map(({ schema, name }) => `${schema}.${name}`)
-      .join(", ");
-    context.warn(name, concerned.length === 0 ? null : sentence(names));
+    context.warn(name, concerned.length === 0 ? null : sentence(namesOf(concerned)));
   };
   warn(
     "unpublished",
@@ -116,3 +151,12 @@ function warnOfTables(
       `PostgreSQL refuses UPDATE and DELETE on published tables without a key: ${names}. Run ALTER TABLE … REPLICA IDENTITY FULL, or publish fewer tables`,
   );
 }
+
+const tableList = (tables: readonly TableName[]): string =>
+  `TABLE ${tables.map((table) => `ONLY ${quoteTable(table)}`).join(", ")}`;
+
+const namesOf = (tables: readonly TableName[]): string =>
+  tables
+    .slice(0, 10)
+    .map(({ schema, name }) => `${schema}.${name}`)
+    .join(", ");

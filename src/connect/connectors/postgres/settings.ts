@@ -47,7 +47,7 @@ export const postgresSettings = {
   "publication.name": text({ default: "dbz_publication", doc: "The publication to follow." }),
   "publication.autocreate.mode": oneOf(["all_tables", "filtered", "no_tables", "disabled"], {
     default: "all_tables",
-    doc: "What a missing publication is made for; filtered also keeps its tables equal to the captured ones at each start.",
+    doc: "What a missing publication is made for; filtered also adds the captured tables that it lacks at each start.",
   }),
   "publish.via.partition.root": bool({
     default: false,
