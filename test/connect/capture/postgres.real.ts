@@ -6,6 +6,7 @@ import { $ } from "bun";
 import { Catalog } from "../../../src/connect/connectors/postgres/catalog.ts";
 import { Connection } from "../../../src/connect/connectors/postgres/connection.ts";
 import { postgres } from "../../../src/connect/connectors/postgres/postgres.ts";
+import { systemWorld } from "../../../src/world.ts";
 import { until } from "../../world/real-time.ts";
 import { isFound } from "../servers/packages.ts";
 import { postgresPrograms, PostgresServer, startPostgres } from "../servers/postgres.ts";
@@ -255,6 +256,20 @@ test("a filtered publication that gains a table late tells of it, and keeps its 
   await reading.until(() => story(reading).includes("c8"));
   expect(reading.warnings.get("published late")).toContain("public.late");
   expect(await run(published)).toEqual(before);
+});
+
+test("a table that is made while the task runs, and is not published, is told of", async () => {
+  await using trial = await trialOf(subject, items, { "publication.autocreate.mode": "filtered" });
+  const { reading, run } = trial;
+  await reading.start();
+  await run("CREATE TABLE late (id int PRIMARY KEY); INSERT INTO items VALUES (2, 0)");
+  await reading.until(() => story(reading).includes("c2"));
+  using _aMinuteLater = spyOn(systemWorld, "monotonic").mockImplementation(
+    () => performance.now() + 60_000,
+  );
+  await run("INSERT INTO items VALUES (3, 0)");
+  await reading.until(() => reading.warnings.has("unpublished"));
+  expect(reading.warnings.get("unpublished")).toContain("public.late");
 });
 
 test.each([

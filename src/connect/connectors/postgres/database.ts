@@ -21,12 +21,13 @@ interface Joined {
   readonly connection: Connection;
   readonly catalog: Catalog;
   readonly slot: Slot;
+  readonly watchPublication: () => Promise<void>;
   readonly history: History;
   /** server_version_num */
   readonly version: number;
 }
 
-const slotWatchMs = 60_000;
+const watchMs = 60_000;
 /** Of the table `c`: what an ALTER TABLE changes when it rewrites the rows. */
 const shape = `(c.oid, c.relam, c.relpersistence,
   ARRAY(SELECT a.xmin FROM pg_attribute a WHERE a.attrelid = c.oid ORDER BY a.attnum))::text AS shape`;
@@ -60,10 +61,10 @@ export class PostgresDatabase implements Database {
     ];
     if (offset !== null) await slot.check(offset);
     // Before the slot is made: the log is decoded with the catalogue of its time, which must know the publication.
-    await preparePublication(context, connection, catalog);
+    const watchPublication = await preparePublication(context, connection, catalog);
     const start = offset ?? offsetAt(await slot.ensure(replication, version));
     replication.close();
-    this.#joined = { connection, catalog, slot, history, version };
+    this.#joined = { connection, catalog, slot, watchPublication, history, version };
     return positionOf({ ...start, ...history });
   }
 
@@ -103,7 +104,7 @@ export class PostgresDatabase implements Database {
 
   async *stream(from: Position, catchUp: CatchUp | null): AsyncGenerator<SourceBatch> {
     const { config, world } = this.#context;
-    const { connection, catalog, slot } = this.#joined!;
+    const { connection, catalog, slot, watchPublication } = this.#joined!;
     const endLsn = catchUp === null ? Infinity : offsetOf(catchUp.end).lsn;
     const changes = new Changes(this.#context, offsetOf(from), catchUp?.progress ?? null);
     // A standby's stream goes on into a new timeline without a word, and the offset would name the old one.
@@ -143,9 +144,10 @@ export class PostgresDatabase implements Database {
           ? flush()
           : { records: [] };
         if (isAsked) replication.answer();
-        if (world.monotonic() - watchedMs < slotWatchMs) continue;
+        if (world.monotonic() - watchedMs < watchMs) continue;
         watchedMs = world.monotonic();
         await slot.watch();
+        await watchPublication();
       }
     } finally {
       standby?.close();

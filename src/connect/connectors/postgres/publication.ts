@@ -9,12 +9,13 @@ import { isCaptured, type PostgresContext, type TableName } from "./settings.ts"
 /** By their letters in skipped.operations. */
 const operations = { c: "insert", u: "update", d: "delete", t: "truncate" };
 
-/** Makes it as publication.autocreate.mode asks, and warns of tables that will not behave as the user expects. */
+/** Makes it as publication.autocreate.mode asks, and warns of tables that will not behave as the user expects.
+ *  Answers what looks again for captured tables that it lacks. */
 export async function preparePublication(
   context: PostgresContext,
   connection: Connection,
   catalog: Catalog,
-): Promise<void> {
+): Promise<() => Promise<void>> {
   const { config } = context;
   const [name, mode] = [config["publication.name"], config["publication.autocreate.mode"]];
   const [found] = await connection.query(
@@ -42,6 +43,7 @@ export async function preparePublication(
   const sent = all.filter((table) => isSent(table, { viaRoot }));
   checkColumnLists(context, sent);
   warnOfTables(context, sent, await catalog.unlogged());
+  warnOfUnpublished(context, all, { viaRoot });
   warnOfPartitions(context, all, { viaRoot });
   const lacking = Object.entries(operations)
     .filter(
@@ -54,6 +56,10 @@ export async function preparePublication(
       ? null
       : `The publication leaves out: ${lacking.join(", ")}. Run ALTER PUBLICATION ${quoteName(name)} SET (publish = …), or name them in skipped.operations`,
   );
+  const hasAll = found === undefined ? mode === "all_tables" : found.puballtables === "t";
+  return async () => {
+    if (!hasAll) warnOfUnpublished(context, await catalog.tables(), { viaRoot });
+  };
 }
 
 /** Changes come under the name of a partition, or of its root. */
@@ -78,6 +84,23 @@ async function addTables(
     missing.length > 0 && hasBegun
       ? `Captured only from this task's start on, for the publication lacked them: ${namesOf(missing)}. Their earlier rows need a new snapshot`
       : null,
+  );
+}
+
+function warnOfUnpublished(
+  context: PostgresContext,
+  tables: readonly CatalogTable[],
+  how: { readonly viaRoot: boolean },
+): void {
+  const { config } = context;
+  const missing = tables.filter(
+    (table) => table.published === null && isSent(table, how) && isCaptured(config, table),
+  );
+  context.warn(
+    "unpublished",
+    missing.length === 0
+      ? null
+      : `Not captured, for the publication lacks them: ${namesOf(missing)}. Run ALTER PUBLICATION ${quoteName(config["publication.name"])} ADD TABLE …`,
   );
 }
 
@@ -124,7 +147,6 @@ function warnOfTables(
   tables: readonly CatalogTable[],
   unlogged: readonly TableName[],
 ): void {
-  const publication = quoteName(context.config["publication.name"]);
   const warn = (
     name: string,
     concerned: readonly TableName[],
@@ -132,12 +154,6 @@ function warnOfTables(
   ): void => {
     context.warn(name, concerned.length === 0 ? null : sentence(namesOf(concerned)));
   };
-  warn(
-    "unpublished",
-    tables.filter((table) => table.published === null && isCaptured(context.config, table)),
-    (names) =>
-      `Not captured, for the publication lacks them: ${names}. Run ALTER PUBLICATION ${publication} ADD TABLE …`,
-  );
   warn(
     "unlogged",
     unlogged,
