@@ -272,7 +272,7 @@ const regionColumns: readonly Column<RegionView>[] = [
 const troubleColumns: readonly Column<ClusterPartition>[] = [
   {
     title: "Needs attention",
-    class: "name",
+    class: "name wraps",
     cell: (row) => <a href={href("topics", row.topic, "partitions")}>{nameOf(row)}</a>,
   },
   ...replicaColumns,

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { startCluster } from "../../../src/testing/index.ts";
 import { startNodeProcess } from "../../durability/node-process.ts";
 import { Writer } from "../../transactions/writer.ts";
-import { ask, eventually, visit } from "./visit.ts";
+import { ask, eventually, phone, visit } from "./visit.ts";
 
 const values = ".window .value";
 
@@ -46,6 +46,25 @@ test("a page whose node dies says so, offers the others, and goes on without a g
   await cluster.kill(2);
   await tab.page.reload();
   await tab.sees(".facts", /no controller.*1 without a leader/);
+});
+
+test("on a phone, a partition that needs attention keeps its number, and a replica its state", async () => {
+  await using cluster = await startCluster({
+    nodes: 3,
+    regions: ["europe-west1", "europe-west1", "europe-west1"],
+  });
+  await cluster.send("shop.public.order_items", { value: "one" });
+  await cluster.kill(2);
+  await using tab = await visit(cluster.node(1), "cluster", { viewport: { ...phone, width: 360 } });
+  await tab.sees("tbody", /order_items-0.*2 \(down\)/);
+  await tab.page.evaluate(() => document.fonts.ready);
+  // Broken behind its number, "2 (down)" reads as "1 2" above "(down) 3".
+  const lines = await tab.page.$eval("td .warn", (state) => state.getClientRects().length);
+  const cut = await tab.page.$$eval(".page, td.name", (boxes) =>
+    boxes.filter((box) => box.scrollWidth > box.clientWidth).map((box) => box.className),
+  );
+  expect({ lines, cut }).toEqual({ lines: 1, cut: [] });
+  await tab.isAccessible("node-down-phone");
 });
 
 test("a lost majority is told on every page before its alert fires", async () => {
