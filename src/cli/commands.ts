@@ -399,7 +399,7 @@ const rows: readonly Command[] = [
       "Asks a node whether it is ready, and what it holds. The exit code is 1 when it is not ready.\n" +
       "With --watch it goes on, and shows the whole cluster: which nodes are down since when, who leads what, how far the\n" +
       "others are behind, and how long nobody led when a leader was lost. It asks every node of the cluster, and\n" +
-      "keeps running when one fails.",
+      "keeps running when one fails. With --json too it prints only what changes, a line an event.",
     options: ["url", "configFile", "watch", "json"],
     examples: [
       ["rivulet status", "the node on this machine"],

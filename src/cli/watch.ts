@@ -3,7 +3,7 @@
 //   each node:   /v1/cluster and its partitions, as that node knows them     every 100 ms, 1 s of patience
 //   one of them: the same as the leaders know it (members, lags), and how far consumer groups are     every second
 //   a terminal:  the table, redrawn in place                                 every 200 ms
-//   elsewhere:   a line an event
+//   elsewhere:   a line an event; with --json on a terminal too
 //
 // Promise: the death of the node that was named ends nothing once another one is known; what stands still is said to
 // stand still. Ends by Ctrl-C or when nobody reads it. Left to others: what it means (watch-model.ts), its looks
@@ -32,7 +32,8 @@ export async function watch({ options, terminal }: Invocation): Promise<number> 
     terminal.say(
       "local.key works at this node only. To ask every node, set RIVULET_TOKEN to an API key.",
     );
-  const show = terminal.screen() === null ? new Lines(terminal, options.json) : new Table(terminal);
+  const isTable = terminal.screen() !== null && !options.json;
+  const show = isTable ? new Table(terminal) : new Lines(terminal, options.json);
   try {
     for (;;) {
       watcher.look();

@@ -479,6 +479,24 @@ describe("rivulet status --watch", () => {
     expect([...withKey]).toEqual(["https://proxy", "https://n3"]);
   });
 
+  test("prints events with --json, on a terminal too", async () => {
+    const { cluster, partitions } = new MadeUp().told(1);
+    let asks = 0;
+    const fetch = async (url: string) => {
+      if (++asks > 4) throw new Error("down");
+      return Response.json(url.includes("partitions") ? partitions : cluster);
+    };
+    let first = "";
+    const out = async (text: string) => {
+      first = text;
+      throw new ClosedPipe();
+    };
+    const terminal = { out, pause, screen: () => ({ columns: 100, rows: 30 }) };
+    const call = { options: { url: "http://n1", json: true, fetch }, terminal };
+    await watch(call as unknown as Invocation).catch(String);
+    expect(first).toStartWith('{"time":');
+  }, 30_000);
+
   test("fails when nobody is there", async () => {
     const { code, err } = await runLine("status --watch --url http://127.0.0.1:1");
     expect(err).toContain("No answer from http://127.0.0.1:1");
