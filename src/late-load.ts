@@ -5,7 +5,7 @@
 
 import { closeSync, openSync } from "node:fs";
 import { devNull } from "node:os";
-import { stoppingFault } from "./errors.ts";
+import { Fault, stoppingFault } from "./errors.ts";
 import { sleep, type World } from "./world.ts";
 
 /** Several modules are read at once. */
@@ -30,6 +30,23 @@ export async function loadLate<Loaded>(
     await sleep(world, shortagePauseMs);
     if (closed?.aborted) throw stoppingFault();
   }
+}
+
+/** What gives the result of `load`, which is called until it has succeeded once. Without descriptors it is not called, and the
+ *  promise rejects with the Fault overloaded: requests that waited would keep their sockets, and so the shortage. */
+export function loadOnRequest<Loaded>(load: () => Promise<Loaded>): () => Promise<Loaded> {
+  let loading: Promise<Loaded> | null = null;
+  return async () => {
+    if (loading === null && lacksDescriptors())
+      throw new Fault(
+        "overloaded",
+        "Cannot load this route: the node has no file descriptors left",
+      );
+    return await (loading ??= load().catch((fault: unknown) => {
+      loading = null;
+      throw fault;
+    }));
+  };
 }
 
 /** Too few are left to load modules, or to start a thread: Bun would end the process. Cost: a few files opened and closed. */

@@ -6,6 +6,7 @@
 import { Buffer } from "node:buffer";
 import { existsSync, readFileSync } from "node:fs";
 import { refuse } from "../../src/errors.ts";
+import { loadOnRequest } from "../../src/late-load.ts";
 import { packageUrl } from "../../src/program-files.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { zlib } from "./content-encoding.ts";
@@ -44,7 +45,7 @@ interface BuiltFile {
 
 type Files = ReadonlyMap<string, BuiltFile>;
 
-let built: Promise<void> | null = null;
+const build = loadOnRequest(buildInCheckout);
 let files: Files | null = null;
 
 export const isConsolePath = (path: string): boolean => `${path}/`.startsWith(root);
@@ -58,7 +59,7 @@ export function redirectToConsole(context: RequestContext): HttpAnswer {
 /** The answer to a GET or HEAD of a path for which isConsolePath() holds. not_found where the console was never built. */
 export async function answerConsole(context: RequestContext): Promise<HttpAnswer> {
   if (!context.path.startsWith(root)) return redirectToConsole(context);
-  await (built ??= buildInCheckout());
+  await build();
   files ??= readFiles();
   if (files === null) return problemResponse(notBuilt, context);
   const rest = context.path.slice(root.length);

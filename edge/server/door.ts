@@ -12,6 +12,7 @@ import { TrieRouter } from "hono/router/trie-router";
 import type { Broker } from "../../src/broker/broker.ts";
 import type { SlabPool } from "../../src/bytes/slab.ts";
 import { Fault, refusalOf, refuse, type Refusal } from "../../src/errors.ts";
+import { loadOnRequest } from "../../src/late-load.ts";
 import { givenUp } from "../../src/leaving.ts";
 import { limits } from "../../src/limits.ts";
 import { withoutKeySecrets } from "../../src/security/api-keys.ts";
@@ -362,7 +363,7 @@ async function answerOtherApi(
   beginSpan(services, context, `${api.path}/*`);
   const started = { id: api.id, startedAt: services.world.monotonic() };
   try {
-    api.loaded ??= await api.load();
+    api.loaded ??= await loadOnRequest(api.load)();
     return finish(services, context, started, { response: await api.loaded(services, context) });
   } catch (thrown) {
     return finish(services, context, started, { thrown });

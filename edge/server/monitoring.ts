@@ -2,6 +2,7 @@
 //
 // Left to others: all of the content (src/monitoring), /metrics itself (metrics.ts).
 
+import { loadOnRequest } from "../../src/late-load.ts";
 import { limits } from "../../src/limits.ts";
 import { mediaTypes } from "../contract/names.ts";
 import { takeHeavyTurn } from "./heavy-requests.ts";
@@ -11,6 +12,8 @@ import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
 import { nodePart } from "./services.ts";
+
+const loadRunbook = loadOnRequest(() => import("./runbook-page.ts"));
 
 /** Of /metrics/kafka, so that the partitions are surveyed for one caller at a time. */
 const pageBytes = limits.workedBytesMax / 4;
@@ -52,7 +55,7 @@ export const monitoringRoutes: readonly Route[] = [
     resource: "public",
     answers: { 200: { description: "HTML", shape: null, mediaType: mediaTypes.html } },
     async handle(call) {
-      const { runbookPage, runbookPolicy } = await import("./runbook-page.ts");
+      const { runbookPage, runbookPolicy } = await loadRunbook();
       call.setHeader("content-security-policy", runbookPolicy);
       return respond(call.context, { status: 200, type: mediaTypes.html }, runbookPage);
     },

@@ -1,6 +1,7 @@
 // What the node says of itself: live, ready, metrics, limits, and the description of this door.
 
 import { anonymous, theCluster } from "../../src/authorize.ts";
+import { loadOnRequest } from "../../src/late-load.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { limits } from "../../src/limits.ts";
 import { mediaTypes } from "../contract/names.ts";
@@ -12,6 +13,8 @@ import { metricsPage } from "./metrics.ts";
 import { openApiDocument } from "./openapi.ts";
 import { route, type Route } from "./route.ts";
 import { prefixOf, reachedAt } from "./request-context.ts";
+
+const loadDocs = loadOnRequest(() => import("./docs-page.ts"));
 
 export const nodeRoutes: readonly Route[] = [
   route({
@@ -125,7 +128,7 @@ const serversAt = (url: string): string => `"servers":${JSON.stringify([{ url }]
 
 /** Loaded when it is first asked for: a start does not pay for it. */
 async function docs(call: RouteContext): Promise<HttpAnswer> {
-  const { docsPage, docsPolicy } = await import("./docs-page.ts");
+  const { docsPage, docsPolicy } = await loadDocs();
   call.setHeader("content-security-policy", docsPolicy());
   const document = documentOf(call);
   document.page ??= docsPage(JSON.parse(document.text) as ShownDocument);

@@ -4,6 +4,7 @@
 // to everybody else it is not there. Left to others: all that it does (src/push).
 
 import { ownerOf } from "../../src/authorize.ts";
+import { loadOnRequest } from "../../src/late-load.ts";
 import { topicNameFault } from "../../src/legal-topic-name.ts";
 import { Fault, faultOf, refuse, type Refusal } from "../../src/errors.ts";
 import type { Guard, Push } from "../../src/push/push.ts";
@@ -16,6 +17,8 @@ import type { RouteContext } from "./route-context.ts";
 import { route, type Fields, type Route } from "./route.ts";
 import { nameListFields } from "./topics.ts";
 import { nodePart } from "./services.ts";
+
+const loadOutbound = loadOnRequest(() => import("../../src/outbound.ts"));
 
 type Call = Pick<
   RouteContext,
@@ -177,7 +180,7 @@ async function putSubscription(
 ): Promise<HttpAnswer> {
   const settings = settingsOf(asked);
   const { group, topics, deadLetterTopic } = settings;
-  const { urlFault } = await import("../../src/outbound.ts");
+  const { urlFault } = await loadOutbound();
   const fault = urlFault(url);
   const refusal =
     invalid(fault === null ? settingsFault(call.name, settings) : `url ${fault}`) ??

@@ -1,6 +1,7 @@
 // /v1/webhooks: URLs for senders that have no API key and sign instead. The routes; what they do is loaded at the first call.
 // And the other methods of a topic's webhook: PUT, PATCH, and the GET by which senders verify its URL.
 
+import { loadOnRequest } from "../../src/late-load.ts";
 import { mediaTypes } from "../contract/names.ts";
 import { parseQuery } from "./query-and-headers.ts";
 import { respond } from "./response-headers.ts";
@@ -8,7 +9,8 @@ import { route, type Route } from "./route.ts";
 import { echoOf } from "./webhook-challenges.ts";
 import { webhookQuery, writeWebhook } from "./webhook-write.ts";
 
-const settings = () => import("./webhook-settings.ts");
+const settings = loadOnRequest(() => import("./webhook-settings.ts"));
+const delivery = loadOnRequest(() => import("./webhook-delivery.ts"));
 
 const one = { path: "/v1/webhooks/{name}", resource: "cluster" } as const;
 
@@ -103,6 +105,6 @@ export const webhookRoutes: readonly Route[] = [
         also: { [mediaTypes.text]: null },
       },
     },
-    handle: async (call) => await (await import("./webhook-delivery.ts")).takeDelivery(call),
+    handle: async (call) => await (await delivery()).takeDelivery(call),
   }),
 ];

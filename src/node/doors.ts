@@ -8,6 +8,7 @@ import { registryPath } from "../../edge/server/registry/path.ts";
 import { addressText } from "../address.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import type { Jobs } from "../jobs/job.ts";
+import { loadOnRequest } from "../late-load.ts";
 import { LogQuota } from "../log-quota.ts";
 import { schemasTopic } from "../registry/topic.ts";
 import type { Security } from "../security/security.ts";
@@ -21,6 +22,8 @@ import { silentLog } from "./logs.ts";
 import { ownPortsAt } from "./member-ports.ts";
 import { NodeMonitoring } from "./monitoring.ts";
 import type { Parts } from "./node.ts";
+
+const loadBackups = loadOnRequest(() => import("../backup/answers.ts"));
 
 type DoorParts = Parts & { readonly security: Security };
 /** The HTTP door's port and the registry's, which stop together. `registry`: its URL. */
@@ -99,8 +102,7 @@ async function openDoor(
       isExposed: !http.loopback,
       security,
       mirrors: lazy.mirrors.open,
-      backups: async (...asked) =>
-        (await import("../backup/answers.ts")).backupAnswers(site)(...asked),
+      backups: async (...asked) => (await loadBackups()).backupAnswers(site)(...asked),
       jobs: () => jobs.open(),
       views: lazy.views.open,
       instances: lazy.instances.open,

@@ -1,9 +1,12 @@
 // /v1/connectors: what Connect's REST API has no place for. Warnings and counters, logs, a preview, dead letters tried again.
 
 import type { ConnectorAdmin, StoredConnector } from "../../../src/connect/connector-admin.ts";
+import { loadOnRequest } from "../../../src/late-load.ts";
 import { respond } from "../response-headers.ts";
 import type { RouteContext } from "../route-context.ts";
 import { route, type Route } from "../route.ts";
+
+const loadAdmin = loadOnRequest(() => import("./admin.ts"));
 
 const reading = { resource: "cluster", method: "GET", action: "describe_configs" } as const;
 const changing = { resource: "cluster", method: "POST", action: "alter_configs" } as const;
@@ -51,14 +54,14 @@ export const connectorRoutes: readonly Route[] = [
     summary: "Give a sink its dead letters again; those that fail again become new ones",
     answers: { 202: { description: "Its tasks start anew, and read them", shape: null } },
     async handle(call) {
-      await (await import("./admin.ts")).withConnectors(call, (admin) => admin.retry(call.name));
+      await (await loadAdmin()).withConnectors(call, (admin) => admin.retry(call.name));
       return respond(call.context, { status: 202, type: null }, null);
     },
   }),
 ];
 
 async function answer(call: RouteContext, work: (admin: ConnectorAdmin) => Promise<unknown>) {
-  return call.json(200, await (await import("./admin.ts")).withConnectors(call, work));
+  return call.json(200, await (await loadAdmin()).withConnectors(call, work));
 }
 
 async function describe(admin: ConnectorAdmin, connector: StoredConnector) {

@@ -1,11 +1,14 @@
 // GET /v1/tail: one tail of many topics, by WebSocket or as server-sent events. The route; the rest is loaded at its first call.
 
+import { loadOnRequest } from "../../../src/late-load.ts";
 import { headerNames, mediaTypes } from "../../contract/names.ts";
 import { eventSourceFields } from "../event-source.ts";
 import { readFields } from "../positions.ts";
 import type { RouteContext } from "../route-context.ts";
 import { route, type Fields } from "../route.ts";
 import { tailFields, tailHeaders } from "../tail.ts";
+
+const loadAnswer = loadOnRequest(() => import("./answer.ts"));
 
 export const creditMax = 1_000_000;
 
@@ -60,5 +63,5 @@ export const manyTopicsRoute = route({
       mediaType: mediaTypes.events,
     },
   },
-  handle: async (call) => await (await import("./answer.ts")).answerManyTopics(call),
+  handle: async (call) => await (await loadAnswer()).answerManyTopics(call),
 });

@@ -1,8 +1,12 @@
 // /v1/sql. What answers it is loaded at the first call.
 
+import { loadOnRequest } from "../../../src/late-load.ts";
 import { headerNames, mediaTypes } from "../../contract/names.ts";
 import { idempotencyKeyField } from "../idempotency-key.ts";
 import { route, type Route } from "../route.ts";
+
+const loadLines = loadOnRequest(() => import("./lines.ts"));
+const loadExport = loadOnRequest(() => import("./export.ts"));
 
 export const sqlRoutes: readonly Route[] = [
   route({
@@ -28,7 +32,7 @@ export const sqlRoutes: readonly Route[] = [
         also: { "text/event-stream": "SqlLine" },
       },
     },
-    handle: async (call) => await (await import("./lines.ts")).answerSql(call),
+    handle: async (call) => await (await loadLines()).answerSql(call),
   }),
   route({
     id: "exportSql",
@@ -51,6 +55,6 @@ export const sqlRoutes: readonly Route[] = [
         mediaType: "text/plain",
       },
     },
-    handle: async (call) => await (await import("./export.ts")).answerExport(call),
+    handle: async (call) => await (await loadExport()).answerExport(call),
   }),
 ];

@@ -2,6 +2,7 @@
 
 import type { ListedTransaction } from "../../broker/transactions.ts";
 import { refuse, type Refusal } from "../../errors.ts";
+import { loadLate } from "../../late-load.ts";
 import { api, type Call } from "../api.ts";
 import { longList, shortList } from "../request-lists.ts";
 import { listErrorCode } from "../errors.ts";
@@ -60,6 +61,8 @@ const kafkaStates = /^(Empty|Ongoing|(Prepare|Complete)(Commit|Abort)|PrepareEpo
 /** Characters of a pattern, and its compiled states: each may be looked at for each character of an id. */
 const patternSizeMax = 200;
 
+const loadPatterns = () => import("../../name-pattern.ts");
+
 /** In Kafka's dialect, RE2; "": all. */
 async function matching(
   all: readonly ListedTransaction[],
@@ -67,7 +70,7 @@ async function matching(
   { services: { world }, signal }: Call,
 ): Promise<readonly ListedTransaction[] | Refusal> {
   if (pattern === "") return all;
-  const { compilePattern, filterInSlices } = await import("../../name-pattern.ts");
+  const { compilePattern, filterInSlices } = await loadLate(world, loadPatterns, signal);
   const compiled = compilePattern(pattern, patternSizeMax);
   if (typeof compiled === "string")
     return refuse("invalid_regular_expression", `Cannot use the pattern: ${compiled}`);
