@@ -5,6 +5,7 @@
 
 import process from "node:process";
 import { Worker } from "node:worker_threads";
+import { lacksDescriptors } from "../late-load.ts";
 import { workerUrl } from "../program-files.ts";
 import { systemWorld as world } from "../world.ts";
 import { beatMs, stopMs, traceOf } from "./messages.ts";
@@ -15,6 +16,7 @@ const silentBeatsMax = 30_000 / beatMs;
 
 const busyTrace =
   "It has kept its thread busy for 30 s without a pause, and was ended. See to its regular expressions, its query or its own code";
+const shortageTrace = "Its process has no file descriptors left";
 
 const runs = new Map<number, { readonly worker: Worker; silentBeats: number }>();
 
@@ -33,6 +35,8 @@ process.on("message", ({ run, message }: ToProcess) => {
 beat();
 
 function start(run: number): void {
+  // A package that one Worker could not find is missing for all later ones too.
+  if (lacksDescriptors()) return tell({ run, message: { type: "ended", trace: shortageTrace } });
   const worker = new Worker(workerUrl("task-worker"));
   const state = { worker, silentBeats: 0 };
   runs.set(run, state);
