@@ -46,7 +46,7 @@ export class Archive {
   readonly name: string;
   readonly #store: CreatingStore;
   readonly #patience: Patience;
-  /** Until then a failure is a mistake of setup, and is told at once. */
+  /** Until then a failure is a mistake of setup, and is told at once, unless the store says that it is busy. */
   #hasAnswered = false;
 
   constructor(store: CreatingStore, patience: Patience) {
@@ -154,7 +154,7 @@ export class Archive {
       const answer = await tryPatiently(
         this.#patience,
         send,
-        (thrown) => this.#hasAnswered && mayPass(thrown),
+        (thrown, tries) => (this.#hasAnswered || (isBusy(thrown) && tries <= 3)) && mayPass(thrown),
       );
       this.#hasAnswered = true;
       return answer;
@@ -224,6 +224,9 @@ const isMissing = (thrown: unknown): boolean =>
   thrown instanceof StoreRefusal
     ? thrown.status === 404 || thrown.status === 416
     : (thrown as { code?: unknown }).code === "ENOENT";
+
+const isBusy = (thrown: unknown): boolean =>
+  thrown instanceof StoreRefusal && [429, 500, 503].includes(thrown.status);
 
 /** 409: two conditional writes at once. Amazon's RequestTimeout, for an upload that has stalled, is a 400. A disk's faults stay. */
 const mayPass = (thrown: unknown): boolean =>

@@ -204,6 +204,14 @@ test("a bucket: a write whose answer is lost counts once, and a store without co
   expect((await a.backUp(bucket)).notes.join()).toContain("ignores If-None-Match");
 });
 
+test("a bucket that is busy at the first request is asked again", async () => {
+  let asks = 0;
+  await using bucket = newBucket(() =>
+    (asks += 1) === 1 ? new Response(null, { status: 503 }) : undefined,
+  );
+  expect(await bucket.archive.numbers()).toEqual([]);
+});
+
 test.each([
   [200, "<Error><Code>InternalError</Code></Error>"],
   [200, "<!DOCTYPE html><HTML>Down for maintenance</HTML>"],
