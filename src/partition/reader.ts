@@ -344,7 +344,9 @@ export class Reader {
     const found = await (this.#parts.large?.find(batch, least) ??
       findRecordIn(batch, least, limits.decodedBytesMax));
     if (found === null || !("ok" in found)) return found;
-    const code = found.code === "overloaded" ? found.code : "storage_damaged";
+    // No memory, or no codec: that says nothing about the batch.
+    const mayPass = found.code === "overloaded" || found.code === "storage_failed";
+    const code = mayPass ? found.code : "storage_damaged";
     throw new Fault(code, found.detail, { members: found.members });
   }
 }

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import type { ProduceRequest } from "../../src/broker/broker.ts";
-import { granted } from "../../src/errors.ts";
+import { granted, refuse } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import {
   SearchLines,
@@ -126,6 +126,17 @@ test("a batch that unpacks to much is read page by page, over HTTP and by time",
   const at = { timestamp: 1_000 + 2_345 };
   const [found] = await node.broker.records.listOffsets([{ topic: "t", partition: 0, at }]);
   expect(found).toMatchObject({ offset: 2_345 });
+});
+
+test.each([
+  ["storage_failed", "storage_failed"],
+  ["overloaded", "overloaded"],
+  ["invalid_record", "storage_damaged"],
+] as const)("a search whose batch is not unpacked for %s says %s", async (why, code) => {
+  await produce(manyRecords(1_000));
+  using _ = spyOn(LargeBatches.prototype, "find").mockResolvedValue(refuse(why, "Cannot unpack"));
+  const wanted = { topic: "t", partition: 0, at: { timestamp: 0 } };
+  expect(await node.broker.records.listOffsets([wanted])).toMatchObject([{ code }]);
 });
 
 /** Unpacked bytes by partition. */
