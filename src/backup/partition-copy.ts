@@ -114,10 +114,10 @@ export class PartitionCopy {
     return isJump(holeEnd - stable);
   }
 
-  /** Not a log that has lost its end, nor one that compaction has made much smaller than its objects. */
-  #continues({ stable, objects }: SavedPartition): boolean {
+  /** Not a log that has lost its end or has got its beginning back, nor one that compaction has made much smaller than its objects. */
+  #continues({ start, stable, objects }: SavedPartition): boolean {
     const isBloated = bytesOf(objects) > 2 * this.#cut.bytes + this.#parts.objectBytes;
-    return stable <= this.#cut.stable && !(this.#isCompacted && isBloated);
+    return start <= this.#start && stable <= this.#cut.stable && !(this.#isCompacted && isBloated);
   }
 
   /** Small objects at the end become one once they are of like size, so that frequent backups leave few. They are read from

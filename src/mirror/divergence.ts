@@ -2,14 +2,17 @@
 //
 // Both ends are compared before each page, so a copy goes on only where it is the source's prefix:
 //
-//   differs()  at the source: has it lost the copy's last record? Where it has none at that offset, only a jump tells.
+//   differs()  at the source: has it lost the copy's last record? Where it has none at that offset, only a jump, a marker
+//              or an aborted batch tells.
 //   lacks()    at the copy: has it the source's last record before its end? If the source has taken others, that is one of them.
 //
 // Promise: compaction and retention raise no alarm. Left to others: changes of owner (tails.ts).
 
+import { visibleBatches } from "../broker/visible-batches.ts";
 import { granted } from "../errors.ts";
 import { isJump } from "../quantities.ts";
 import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../records/batch-layout.ts";
+import { isLossAt } from "../records/loss-batch.ts";
 import { isSameRecord, lookInto, readNow, type Fingerprint, type Place } from "./fingerprints.ts";
 import type { MirrorParts } from "./site.ts";
 
@@ -64,10 +67,11 @@ export async function differs(
   if (sample === null) return false;
   const { offset, timestamp } = await recordFrom(parts, place, sample.offset);
   if (offset === sample.offset) return timestamp !== sample.timestamp;
-  return await isInJump(parts, place, sample.offset);
+  return await isReplaced(parts, place, sample.offset);
 }
 
-async function isInJump(
+/** By a jump, a marker or an aborted batch: no cleanup puts those where a committed record was. */
+async function isReplaced(
   parts: MirrorParts,
   { topic, partition }: Place,
   offset: number,
@@ -77,9 +81,10 @@ async function isInJump(
     const [page] = read.partitions;
     if (!page.ok && page.code === "offset_out_of_range") return false;
     const batch = granted(page).batches.at(0);
-    if (batch === undefined || recordCountAt(batch, 0) > 0) return false;
-    const baseOffset = baseOffsetAt(batch, 0);
-    return baseOffset <= offset && isJump(nextOffsetAt(batch, 0) - baseOffset);
+    if (batch === undefined || baseOffsetAt(batch, 0) > offset) return false;
+    if (recordCountAt(batch, 0) === 0)
+      return isJump(nextOffsetAt(batch, 0) - baseOffsetAt(batch, 0));
+    return !isLossAt(batch, 0) && !visibleBatches(granted(page)).includes(batch);
   } finally {
     read.release();
   }

@@ -47,7 +47,7 @@ const mutants: readonly (readonly [test: string, file: string, find: string, rep
   ["no switch", "mirror/puller", "if (isLacking)", "if (false)"],
   ["no switch", "mirror/supervisor", "lacking.includes(true)", "false"],
   ["sets aside", "mirror/tails", "confirmed[at] < ownEnds[at]", "false"],
-  ["have jumped", "mirror/divergence", "await isInJump(parts, place, sample.offset)", "false"],
+  ["have jumped", "mirror/divergence", "await isReplaced(parts, place, sample.offset)", "false"],
   ["has lost", "mirror/supervisor", "!hasLost && isReady", "isReady"],
   ["store is down", "mirror/source", 'refusal.code !== "tier_unavailable"', "true"],
   ["lacks records", "mirror/supervisor", "isMoving && isNear", "isNear"],
