@@ -71,6 +71,8 @@ export class Supervisor {
   #deleted = new Set<string>();
   /** 0: as the report says. null: a copy has begun anew since, so that holds no more. */
   #completeAt: number | null = 0;
+  /** Of the mirror's topics at the last look; null: there was none since this node leads. */
+  #topicIds: ReadonlySet<string> | null = null;
   #clientsDue = -Infinity;
   #aclsDue = -Infinity;
   /** When they were last copied; null: not since this node leads. */
@@ -90,7 +92,7 @@ export class Supervisor {
       this.#footholds.clear();
       // Beside old ends, a copy that stands still would seem to move.
       this.#copies = new Map();
-      this.#completeAt = 0;
+      [this.#completeAt, this.#topicIds] = [0, null];
       return everyMs.round;
     }
     [this.#problems, this.#missing] = [[], []];
@@ -113,18 +115,15 @@ export class Supervisor {
       ({ name, history }) => this.#matches(name) && history.length > 0,
     );
     const copies = new Map<string, Copy>();
+    this.#noteNewCopies(topics);
     await mapBounded(topics, (source) =>
       this.#attempt(source.name, async () => {
-        const before = this.#topicIdOf(source);
         const copy = await this.#step(source);
         if (copy) copies.set(source.name, copy);
-        const isNew = this.#topicIdOf(source) !== before;
-        // The goal may lack the topic, though its records are older: the key may not have had the right to read it.
-        if (isNew && (source.ends?.some((end) => end > 0) ?? true))
-          [this.#completeAt, this.#goal] = [null, null];
       }),
     );
     this.#copies = copies;
+    this.#noteNewCopies(topics);
     const names = new Set(topics.map(({ name }) => name));
     this.#missing = topicsOf(link, mirror.name)
       .filter((topic) => isMirrored(topic) && !names.has(topic.name))
@@ -147,8 +146,14 @@ export class Supervisor {
     await changeRows(link, [mirrorTable.replace(mirror.name, mirror, { ...mirror, back: null })]);
   }
 
-  #topicIdOf({ name }: SourceTopic): string | undefined {
-    return this.#link.broker.controller.state.topic(name)?.topicId;
+  /** The goal goes too: it may lack the topic, though its records are older, if the key had no right to read it. */
+  #noteNewCopies(sources: readonly SourceTopic[]): void {
+    const here = topicsOf(this.#link, this.#link.mirror.name);
+    const isNew = ({ topicId }: TopicState) => this.#topicIds?.has(topicId) === false;
+    const names = new Set(here.filter(isNew).map(({ name }) => name));
+    this.#topicIds = new Set(here.map(({ topicId }) => topicId));
+    if (sources.some(({ name, ends }) => names.has(name) && (ends?.some((end) => end > 0) ?? true)))
+      [this.#completeAt, this.#goal] = [null, null];
   }
 
   /** Of topics that the source has left out. One that the key may not read goes on taking records there. */

@@ -2,7 +2,7 @@
 
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
-import { granted } from "../../src/errors.ts";
+import { granted, refuse } from "../../src/errors.ts";
 import { appendPage } from "../../src/mirror/pages.ts";
 import { changeOwner, logOf } from "../../src/mirror/site.ts";
 import { sleep } from "../../src/world.ts";
@@ -110,20 +110,29 @@ test("topics that the source has deleted do not crowd other problems out of the 
   expect(problems[1].detail).toContain("has deleted it");
 });
 
-test("a mirror claims nothing while a copy that was made anew lacks its records", async () => {
-  const { sites, world, b } = await mirrored();
-  await world.run(3_000);
-  const completeAt = () => b.mirrors.list()[0].completeAt;
-  expect(completeAt()).not.toBeNull();
-  sites.lostVerb = "fetch";
-  granted(await world.until(b.broker.topics.delete("t")));
-  await world.run(5_000);
-  expect([await b.read(), completeAt()]).toEqual([[], null]);
-  const mendedAt = world.now();
-  sites.lostVerb = "";
-  await world.run(30_000);
-  expect(completeAt()).toBeGreaterThan(mendedAt);
-});
+test.each(["answered", "unanswered"])(
+  "a mirror claims nothing while a copy that was made anew lacks its records: %s",
+  async (how) => {
+    const { sites, world, b } = await mirrored();
+    await world.run(3_000);
+    const completeAt = () => b.mirrors.list()[0].completeAt;
+    expect(completeAt()).not.toBeNull();
+    const { admin } = partsOf(b).broker.internals;
+    const createCopy = admin.createCopy.bind(admin);
+    using _made = spyOn(admin, "createCopy").mockImplementation(async (...asked) => {
+      const made = await createCopy(...asked);
+      return how === "answered" ? made : refuse("request_timed_out", "No answer");
+    });
+    sites.lostVerb = "fetch";
+    granted(await world.until(b.broker.topics.delete("t")));
+    await world.run(5_000);
+    expect([await b.read(), completeAt()]).toEqual([[], null]);
+    const mendedAt = world.now();
+    sites.lostVerb = "";
+    await world.run(30_000);
+    expect(completeAt()).toBeGreaterThan(mendedAt);
+  },
+);
 
 test("a mirror claims nothing while the copy of an old topic that it may read at last lacks its records", async () => {
   const { sites, world, a, b } = await mirrored();
