@@ -272,6 +272,26 @@ test("a table that is made while the task runs, and is not published, is told of
   expect(reading.warnings.get("unpublished")).toContain("public.late");
 });
 
+// PostgreSQL 18 waits for the lock to list a publication; 15 does not.
+test("a lock on one published table does not hold up the changes of the others", async () => {
+  const setup = `${items}; CREATE TABLE other (id int PRIMARY KEY)`;
+  await using trial = await trialOf(subject, setup, { "publication.autocreate.mode": "filtered" });
+  const { reading, run, database } = trial;
+  await reading.start();
+  await run("INSERT INTO items VALUES (2, 0)");
+  await reading.until(() => story(reading).includes("c2"));
+  const migration = await server.connect(database);
+  await using _ended = { [Symbol.asyncDispose]: () => migration.end() };
+  await migration.query("BEGIN; LOCK TABLE other");
+  using _aMinuteLater = spyOn(systemWorld, "monotonic").mockImplementation(
+    () => performance.now() + 60_000,
+  );
+  for (const id of [3, 4]) {
+    await run(`INSERT INTO items VALUES (${id}, 0)`);
+    await reading.until(() => story(reading).includes(`c${id}`));
+  }
+});
+
 test.each([
   ["public.parts", "false", "public.parts"],
   ["public.parts_0", "true", "public.parts_0"],

@@ -50,6 +50,8 @@ interface TypeRow {
 }
 
 const moneyOid = 790;
+/** A lock was not had in time; a table was dropped while it was waited for, which PostgreSQL 16.4 calls an internal error. */
+const busyCodes = ["55P03", "XX000"];
 
 export class Catalog {
   readonly #config: PostgresConfig;
@@ -65,8 +67,17 @@ export class Catalog {
     return (await this.allTables()).filter((table) => isCaptured(this.#config, table));
   }
 
-  allTables(): Promise<CatalogTable[]> {
-    return this.#json<CatalogTable>(`
+  /** null: one is locked. Newer servers open each published table to list it, which waits for an ALTER TABLE or a VACUUM FULL. */
+  allTablesUnlessBusy(): Promise<CatalogTable[] | null> {
+    return this.allTables("SET LOCAL lock_timeout = 100;").catch((thrown: { code: string }) => {
+      if (busyCodes.includes(thrown.code)) return null;
+      throw thrown;
+    });
+  }
+
+  /** `before`: statements of the same transaction. */
+  allTables(before = ""): Promise<CatalogTable[]> {
+    const sql = `
       SELECT c.oid::int8, n.nspname AS schema, c.relname AS name, c.relkind = 'p' AS "isPartitioned",
         c.relispartition AS "isPartition", coalesce(pg_partition_root(c.oid)::oid, c.oid)::int8 AS root, to_json(p) AS published,
         ARRAY(SELECT a.attname FROM pg_constraint k JOIN pg_attribute a ON a.attrelid = k.conrelid AND a.attnum = ANY (k.conkey)
@@ -76,7 +87,8 @@ export class Catalog {
       FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
       LEFT JOIN pg_publication_tables p ON (p.pubname, p.schemaname, p.tablename)
         = (${quoteText(this.#config["publication.name"])}, n.nspname, c.relname)
-      WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p' AND n.nspname NOT IN ('pg_catalog', 'information_schema')`);
+      WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p' AND n.nspname NOT IN ('pg_catalog', 'information_schema')`;
+    return this.#json<CatalogTable>(sql, before);
   }
 
   /** The captured tables that are unlogged, or have a partition that is. */
@@ -169,8 +181,10 @@ export class Catalog {
       FROM pg_type t JOIN used USING (oid)`);
   }
 
-  async #json<Result>(sql: string): Promise<Result[]> {
-    const rows = await this.#connection.query(`SELECT to_json(found) AS json FROM (${sql}) found`);
+  async #json<Result>(sql: string, before = ""): Promise<Result[]> {
+    const rows = await this.#connection.query(
+      `${before}SELECT to_json(found) AS json FROM (${sql}) found`,
+    );
     return rows.map(({ json }) => JSON.parse(json) as Result);
   }
 }

@@ -58,7 +58,9 @@ export async function preparePublication(
   );
   const hasAll = found === undefined ? mode === "all_tables" : found.puballtables === "t";
   return async () => {
-    if (!hasAll) warnOfUnpublished(context, await catalog.tables(), { viaRoot });
+    // The stream waits for this.
+    const now = hasAll ? null : await catalog.allTablesUnlessBusy();
+    if (now !== null) warnOfUnpublished(context, now, { viaRoot });
   };
 }
 
