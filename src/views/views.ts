@@ -154,8 +154,17 @@ export class Views {
   async appOf(name: string): Promise<string | null> {
     const { broker } = this.#parts;
     const topic = topicOfView(name);
-    if ((await topicNamed(broker, topic)) === null) return null;
-    return appIn((await lastRecordOf(broker, topic))?.value ?? null);
+    const found = await topicNamed(broker, topic);
+    if (found === null) return null;
+    try {
+      return appIn((await lastRecordOf(broker, topic))?.value ?? null);
+    } catch (thrown) {
+      // A DROP may have deleted it meanwhile, which its leader may know before this node.
+      if (thrown instanceof Fault && thrown.code === "unknown_topic_or_partition")
+        await broker.cluster.catchUp();
+      if (broker.topics.withId(found.topicId) === null) return null;
+      throw thrown;
+    }
   }
 
   close(): void {

@@ -87,3 +87,21 @@ test.each(["first", "repeated"])(
   },
   120_000,
 );
+
+test("a DROP does not mind that another deletes the view's name while it reads that", async () => {
+  await using node = await startSecureNode();
+  const sql = sqlAt(node.url, node.admin);
+  const { records } = node.node.broker;
+  await sql.rows(`${orders} ${revenue}`);
+  const currentBounds = records.currentBounds.bind(records);
+  using bounds = spyOn(records, "currentBounds");
+  bounds.mockImplementation(async (topic, ...rest) => {
+    if (topic === "view.revenue") {
+      bounds.mockImplementation(currentBounds);
+      await sql.rows("DROP TABLE IF EXISTS revenue");
+    }
+    return await currentBounds(topic, ...rest);
+  });
+  await sql.rows("DROP TABLE revenue DELETE TOPIC");
+  expect(node.node.broker.topics.named("REVENUE")).toBeNull();
+}, 120_000);
