@@ -73,6 +73,18 @@ test("a database that is dropped and made again is followed, and other collectio
   expect(story(reading)).toEqual(["c1", "c2"]);
 });
 
+test("a snapshot warns of the time series that the lists take in, for they make no events", async () => {
+  for (const name of ["heat", "other"])
+    await client.db("series").createCollection(name, { timeseries: { timeField: "at" } });
+  await things("series").insertMany(documents([1]));
+  await using reading = await new Reading(mongodb, {
+    ...mongodbConfig(server, "series"),
+    "collection.exclude.list": "series.other",
+  }).start();
+  expect(story(reading)).toEqual(["r1"]);
+  expect(reading.warnings.get("series")).toMatch(/no events: series\.heat$/);
+});
+
 test("an excluded field is in no part of an event", async () => {
   await using reading = await new Reading(mongodb, {
     ...mongodbConfig(server, "hidden"),

@@ -77,6 +77,7 @@ export class MongodbDatabase implements Database {
     const { config } = this.#context;
     const { client } = await this.#connect();
     const tables: SnapshotTable[] = [];
+    const series: string[] = [];
     const hasStream = "resumeToken" in this.#position;
     const session = client.startSession({ causalConsistency: hasStream });
     try {
@@ -88,15 +89,18 @@ export class MongodbDatabase implements Database {
           ? [{ name: config["capture.target"]! }]
           : (await client.db().admin().listDatabases({ nameOnly: true })).databases;
       for (const db of listed.map(({ name }) => name).filter(databaseFilter(config))) {
-        const collections = await client.db(db).listCollections({ type: "collection" }).toArray();
-        const captured = collections
-          .map(({ name }) => ({ db, coll: name }))
-          .filter(collectionFilter(config));
-        tables.push(...captured.map((namespace) => this.#scan(namespace, session)));
+        const captured = async (type: string): Promise<Namespace[]> =>
+          (await client.db(db).listCollections({ type }).toArray())
+            .map(({ name }) => ({ db, coll: name }))
+            .filter(collectionFilter(config));
+        tables.push(...(await captured("collection")).map((one) => this.#scan(one, session)));
+        series.push(...(await captured("timeseries")).map(({ coll }) => `${db}.${coll}`));
       }
     } catch (cause) {
       throw explained("list MongoDB's collections", cause);
     }
+    const warning = `MongoDB tells no changes of time series, so these make no events: ${series.slice(0, 10).join(", ")}`;
+    this.#context.warn("series", series.length === 0 ? null : warning);
     return { position: this.#position, tables, close: () => void session.endSession() };
   }
 
