@@ -1,7 +1,7 @@
 // The MongoDB source against a real replica set.
 
 import { afterAll, expect, test } from "bun:test";
-import { Long, MaxKey, ObjectId, type Document } from "mongodb";
+import { Long, MaxKey, ObjectId, Timestamp, type Document } from "mongodb";
 import { mongodb } from "../../../src/connect/connectors/mongodb/mongodb.ts";
 import { until } from "../../world/real-time.ts";
 import { mongodbPrograms, startMongodb } from "../servers/mongodb.ts";
@@ -131,6 +131,22 @@ test("an offset that the oplog has lost stops the task", async () => {
     );
   });
   expect(await failureOf(reading.run())).toMatch(/oplog no longer holds.*when_needed/);
+});
+
+test("an offset from a server whose clock was ahead is a gap at one whose clock is right", async () => {
+  await using early = await startMongodb(programs);
+  await using writer = await early.connect();
+  await using session = writer.startSession();
+  await writer.db("admin").command({ ping: 1 }, { session });
+  const clusterTime = new Timestamp({ t: session.clusterTime!.clusterTime.t + 3_600, i: 1 });
+  session.advanceClusterTime({ ...session.clusterTime!, clusterTime });
+  await writer.db("ahead").collection("things").insertOne({}, { session });
+  await using reading = await new Reading(mongodb, mongodbConfig(early, "ahead")).start();
+  await reading.stop();
+  await things("ahead").insertMany(documents([1]));
+  reading.raw = { ...mongodbConfig(server, "ahead"), "heartbeat.interval.ms": "1" };
+  expect(await failureOf(reading.run({ batches: 5 }))).toMatch(/later than the server's time/);
+  expect(reading.offset).toHaveProperty("gap");
 });
 
 test.each<[string, (n: number) => [string, unknown][]]>([

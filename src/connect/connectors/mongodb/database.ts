@@ -15,7 +15,13 @@ import type {
 } from "mongodb";
 import { driver, type Position, type SourceBatch } from "../../plugin.ts";
 import { Batch } from "../capture/batch.ts";
-import { GapError, type CatchUp, type Database, type View } from "../capture/capture.ts";
+import {
+  GapError,
+  RewindError,
+  type CatchUp,
+  type Database,
+  type View,
+} from "../capture/capture.ts";
 import type { SnapshotTable } from "../capture/snapshot.ts";
 import { CollectionEvents } from "./collection-events.ts";
 import { documentOf, fieldsOf, stringOf, type Element } from "./document-text.ts";
@@ -70,7 +76,23 @@ export class MongodbDatabase implements Database {
     await next(stream);
     this.#position = { resumeToken: from?.resumeToken ?? tokenOf(stream) };
     await stream.close();
+    if (from !== null) await this.#checkTime(from.resumeToken as string);
     return this.#position;
+  }
+
+  /** A stream from a token of the future passes over all changes until then, without an error. */
+  async #checkTime(token: string): Promise<void> {
+    // MongoDB's own tokens begin with a timestamp: its type, then its seconds.
+    const seconds = /^82([\da-f]{8})/i.exec(token)?.[1];
+    if (seconds === undefined) return;
+    const hello = await this.#session!.client.db("admin").command({ hello: 1 });
+    // The next change gets the later of the two.
+    const serverMs = Math.max(+hello.localTime, (hello.$clusterTime?.clusterTime.t ?? 0) * 1_000);
+    const offsetMs = Number.parseInt(seconds, 16) * 1_000;
+    if (offsetMs > serverMs)
+      throw new RewindError(
+        `The offset is ${Math.ceil((offsetMs - serverMs) / 1_000)} s later than the server's time, so changes until then would be skipped: this is another replica set, or a restored one`,
+      );
   }
 
   async view(): Promise<View> {
