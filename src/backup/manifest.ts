@@ -150,8 +150,8 @@ export const clusterFields = {
   streams: list(savedStream),
   s2Streams: list(savedS2Stream),
   access: list(savedRow),
-  /** None where --topic was given. */
-  definitions: list(savedDefinition),
+  /** None where --topic was given. null: version 0.2 took the backup, or answered for it. */
+  definitions: nullable(list(savedDefinition)),
   /** For a person: what the cluster had, and the backup lacks. */
   notes: list(text),
 };

@@ -5,6 +5,7 @@
 
 import type { SavedDefinition } from "../backup/manifest.ts";
 import { findBackup } from "../backup/upkeep.ts";
+import { Fault } from "../errors.ts";
 import { word } from "../shell-word.ts";
 import { archiveOf, dateOf, printable, untilOf } from "./backup.ts";
 import type { Invocation } from "./commands.ts";
@@ -18,6 +19,10 @@ const anewGuard = `: "\${SQL_BEGINS_ANEW:?queries would write their results agai
 
 export async function printDefinitions(call: Invocation): Promise<number> {
   const { number, takenAt, definitions } = await findBackup(archiveOf(call), untilOf(call));
+  if (definitions === null) {
+    const detail = `Backup ${number} has no definitions: version 0.2 kept none`;
+    throw new Fault("resource_not_found", detail);
+  }
   const lines = call.options.json
     ? definitions.map((one) => JSON.stringify(one))
     : [`# What ran at backup ${number} of ${dateOf(takenAt)}.`, ...scriptOf(definitions)];

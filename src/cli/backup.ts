@@ -79,7 +79,7 @@ async function takeBackup(
   });
   const summary = summaryOf(manifest);
   const lead = "A restore will not start these, but can tell how to make them again:";
-  const notes = [...manifest.notes, ...definitionLines(lead, manifest.definitions)];
+  const notes = [...manifest.notes, ...definitionLines(lead, manifest.definitions ?? [])];
   const { words, ...added } = meter.end();
   for (const note of notes) say(call, note);
   await tell(

@@ -89,7 +89,7 @@ function planLines({ manifest, wish, topics, groups, added, notes }: Plan): stri
 function toMakeLines({ positionals: [location] }: Invocation, { manifest, wish }: Plan): string[] {
   const lines = definitionLines(
     "Not restored:",
-    wish.topics.length > 0 ? [] : manifest.definitions,
+    wish.topics.length > 0 ? [] : (manifest.definitions ?? []),
   );
   const command = `rivulet backup definitions ${word(location)} --until ${dateOf(manifest.takenAt)}`;
   return lines.length === 0 ? [] : [...lines, `A script that makes them again: ${command}`];

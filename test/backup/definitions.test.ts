@@ -86,7 +86,7 @@ test("what a restore does not start is named, and its script makes the same agai
   using other = newFolder();
   const again = await b.backUp(other);
   const before = await folder.archive.manifest(1);
-  expect(again.definitions).toEqual(before.definitions.filter(({ name }) => name !== "resting"));
+  expect(again.definitions).toEqual(before.definitions!.filter(({ name }) => name !== "resting"));
 });
 
 test("a sink that ran on behind the backup skips nothing of a topic that is restored under its id", async () => {
@@ -174,7 +174,7 @@ test("no name of a connector's setting fails a backup", async () => {
   await using site = await startSite({ jobs: {} });
   const sets = ["connector.class=datagen", "topic=a", "iterations=1", "constructor=b", "toJSON=c"];
   await ran(site, ["connect", "create", "demo", ...sets.flatMap((one) => ["--set", one])]);
-  const [{ settings }] = (await site.backUp(folder)).definitions;
+  const [{ settings }] = (await site.backUp(folder)).definitions!;
   expect(settings).toMatchObject({ constructor: "b", toJSON: "c" });
 });
 
@@ -186,7 +186,7 @@ test("a stream is made again with the types and the default formats that it was 
     CREATE STREAM s (k STRING KEY, v money) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);
     DROP TYPE money; CREATE TYPE money AS INT;`);
   const before = await sql("SHOW STREAMS; DESCRIBE s;");
-  const [{ settings }] = (await site.backUp(folder)).definitions;
+  const [{ settings }] = (await site.backUp(folder)).definitions!;
   await sql(`DROP STREAM s; ${String(settings!["sql"])}`);
   expect(await sql("SHOW STREAMS; DESCRIBE s;")).toBe(before);
 });
@@ -198,7 +198,7 @@ test("the script says what a query loses by beginning anew", async () => {
     CREATE STREAM copied AS SELECT * FROM s; CREATE VIEW total AS SELECT SUM(v) AS v FROM s;
     SET 'auto.offset.reset' = 'latest'; CREATE STREAM late AS SELECT * FROM s;`;
   await ran(site, ["sql", "-e", sql]);
-  const [, copied, total, late] = (await site.backUp(folder)).definitions;
+  const [, copied, total, late] = (await site.backUp(folder)).definitions!;
   expect(copied.remark).toContain("its readers' positions");
   expect(total.remark).toContain("what its inputs still hold");
   expect(late.remark).toContain("Keep the restored topic LATE");
