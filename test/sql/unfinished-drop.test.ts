@@ -105,3 +105,23 @@ test("a DROP does not mind that another deletes the view's name while it reads t
   await sql.rows("DROP TABLE revenue DELETE TOPIC");
   expect(node.node.broker.topics.named("REVENUE")).toBeNull();
 }, 120_000);
+
+test("DELETE TOPIC spares a topic over which a stream is made while the DROP is under way", async () => {
+  await using node = await startSecureNode();
+  const sql = sqlAt(node.url, node.admin);
+  const { topics } = node.node.broker;
+  await sql.rows(`${orders} ${revenue}`);
+  const deleteTopic = topics.delete.bind(topics);
+  using deletion = spyOn(topics, "delete");
+  deletion.mockImplementationOnce(async (name, meant) => {
+    await sql.rows(
+      `CREATE STREAM revenue (customer STRING KEY, total INT) WITH (KAFKA_TOPIC='REVENUE', VALUE_FORMAT='JSON');
+       INSERT INTO revenue VALUES ('b', 7)`,
+    );
+    return await deleteTopic(name, meant);
+  });
+  const script = "DROP TABLE revenue DELETE TOPIC; SELECT total FROM revenue";
+  const answer = await (await sql.post({ sql: script })).text();
+  expect(answer).toContain('{"row":[7]}');
+  expect(answer).toContain("dropped. The topic REVENUE was not deleted: REVENUE uses it by now");
+}, 120_000);

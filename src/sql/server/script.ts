@@ -23,6 +23,7 @@ import type { ChangePlan, PullPlan } from "../plan.ts";
 import { bind } from "../plan/bind.ts";
 import { canTerminate, termination } from "../plan/terminate.ts";
 import { planPull } from "../plan/transient.ts";
+import { printName } from "../printer.ts";
 import type { Statement } from "../syntax.ts";
 import type { Done, Listing, SqlEvent } from "./events.ts";
 import { excerptFor } from "./excerpt.ts";
@@ -248,8 +249,16 @@ export class Script {
       else if (answer.type === "prepared") {
         if (!(await this.#commit(answer.plan.changes))) return;
         turn?.[Symbol.dispose]();
-        const notes = await this.#startsOf(answer.plan);
-        done = answer.done && { ...answer.done, message: `${answer.done.message}${notes}` };
+        const spared = await this.#sparedTopicsOf(answer.plan);
+        const notes = spared + (await this.#startsOf(answer.plan));
+        done = { ...answer.done, message: `${answer.done.message}${notes}` };
+        if (spared !== "") {
+          // Asked for its next answer, this Worker would delete them.
+          yield done;
+          this.#at += 1;
+          return;
+        }
+        if (answer.plan.deleteTopics.length > 0) continue;
       } else if (answer.type === "done") done = answer;
       else yield answer;
       if (done === undefined) continue;
@@ -301,6 +310,18 @@ export class Script {
     else if (++this.#conflicts > conflictsMax)
       throw new Fault("overloaded", "Too many statements change the catalogue at once");
     return written !== null;
+  }
+
+  /** A sentence for each topic of DELETE TOPIC that has a source again: its name was free while the leftovers went. */
+  async #sparedTopicsOf({ deleteTopics }: ChangePlan): Promise<string> {
+    if (deleteTopics.length === 0) return "";
+    const { catalogue } = await StoredCatalogue.read(this.#parts.jobs);
+    const sources = [...catalogue.sources.values()];
+    const sentences = deleteTopics.map((topic) => {
+      const user = sources.find((source) => source.topic?.name === topic);
+      return user && `. The topic ${topic} was not deleted: ${printName(user.name)} uses it by now`;
+    });
+    return sentences.join("");
   }
 
   /** A sentence for each new query that does not run. */

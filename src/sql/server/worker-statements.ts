@@ -49,8 +49,8 @@ export interface WorkerQuestion {
 export type WorkerAnswer =
   | SqlEvent
   | { readonly type: "planned"; readonly plan: ChangePlan }
-  /** With `done`, the write of the catalogue ends the statement: the node can say so though it stops, and has lost the Worker. */
-  | { readonly type: "prepared"; readonly plan: ChangePlan; readonly done?: Done }
+  /** Unless topics are to be deleted, the write of the catalogue ends the statement: the node can say so though it stops, and has lost the Worker. */
+  | { readonly type: "prepared"; readonly plan: ChangePlan; readonly done: Done }
   | ({ readonly type: "refused" } & Pick<SqlError, "code" | "message" | "position">);
 
 /** Throws RivuletError and Fault. */
@@ -162,11 +162,10 @@ class Runner {
       ...(queryId && { queryId }),
     };
     const done = { type: "done", text, message: plan.message, command } as const;
-    const isAll = plan.deleteTopics.length === 0;
-    yield { type: "prepared", plan, ...(isAll && { done }) };
+    yield { type: "prepared", plan, done };
     this.#catalogue = changed(this.#catalogue, plan.changes);
     if (plan.changes.length > 0) this.#sequence += 1;
-    if (isAll) return;
+    if (plan.deleteTopics.length === 0) return;
     const sentences = [plan.message];
     for (const topic of plan.deleteTopics) sentences.push(...(await this.#deleteTopic(topic)));
     yield { ...done, message: sentences.join(". ") };
