@@ -37,7 +37,13 @@ export async function sampleBefore(
 ): Promise<Sample | null> {
   for (const step of end === 0 ? [] : stepsBack) {
     const found = await recordFrom(parts, place, Math.max(0, end - step));
-    if (found.offset >= 0) return found;
+    if (found.offset < 0) continue;
+    // Far behind its start, a search stops at a marker or an aborted record too, which differs() would take for a loss.
+    if (
+      found.offset < end ||
+      (await recordFrom(parts, place, found.offset)).offset === found.offset
+    )
+      return found;
   }
   return null;
 }

@@ -3,7 +3,7 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
-import { newFolder, startSite, type Site } from "./site.ts";
+import { newFolder, startSite, watched, type Site } from "./site.ts";
 
 setDefaultTimeout(60_000);
 
@@ -65,4 +65,18 @@ test.each([
     },
   });
   expect(restored).toEqual(["0 new=1", "4 new=2"]);
+});
+
+test("a long transaction that is aborted during a backup does not make the next one copy anew", async () => {
+  using backups = newFolder();
+  await using site = await startSite();
+  await site.create("orders");
+  const commit = await site.begin("orders", "kept=1");
+  await commit("commit");
+  const end = await site.begin("orders", "never=1", [0], 10_000);
+  const aborting = watched(site.cluster, (verb) => verb === "compare" && end("abort"));
+  await site.backUp(backups, { topics: ["orders"] }, aborting);
+  const saved = backups.objects();
+  await site.backUp(backups, { topics: ["orders"] });
+  expect(backups.objects()).toEqual(saved);
 });

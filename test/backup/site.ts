@@ -75,8 +75,8 @@ export async function startSite(options: Partial<NodeOptions> = {}) {
       const request = produce(topic, batchOf(texts, how), { partition: how.partition ?? 0 });
       return granted((await broker.records.produce(request))[0]);
     },
-    begin: (topic: string, text: string, partitions = [0]) =>
-      begin(broker, { topic, text, partitions }),
+    begin: (topic: string, text: string, partitions = [0], times = 1) =>
+      begin(broker, { topic, text, partitions, times }),
     read: (topic: string, partition = 0) => read(broker, topic, partition),
     bounds: async (topic: string) =>
       granted(await broker.records.currentBounds(topic)).map(
@@ -121,11 +121,10 @@ export function watched(cluster: Cluster, before: (verb: string) => unknown): Cl
 
 type Broker = Awaited<ReturnType<typeof startSecureNode>>["node"]["broker"];
 
-/** A transaction with the record in each of the partitions. Resolves to what ends it. */
-async function begin(
-  { transactions, records }: Broker,
-  { topic, text, partitions }: { topic: string; text: string; partitions: readonly number[] },
-) {
+type Begun = { topic: string; text: string; partitions: readonly number[]; times: number };
+
+/** A transaction with the record so many times in each of the partitions. Resolves to what ends it. */
+async function begin({ transactions, records }: Broker, { topic, text, partitions, times }: Begun) {
   const transaction = { transactionalId: text, version: 1 } as const;
   const { producerId, producerEpoch } = granted(
     await transactions.init({ transactionalId: text, timeoutMs: 60_000, current: null }),
@@ -135,7 +134,7 @@ async function begin(
   granted(await transactions.addPartitions({ ...known, partitions: places }));
   const producer = { id: producerId, epoch: producerEpoch, baseSequence: 0 };
   for (const partition of partitions) {
-    const batch = batchOf([text], { transactional: true, producer });
+    const batch = batchOf(Array<string>(times).fill(text), { transactional: true, producer });
     granted((await records.produce(produce(topic, batch, { partition, transaction })))[0]);
   }
   return async (outcome: "commit" | "abort") =>
