@@ -65,6 +65,9 @@ async function confirm({ streams }: Parts, stream: Stream, wish: Wish): Promise<
 async function make(parts: Parts, wish: Wish): Promise<Stream | null> {
   const { catalog, streams, world } = parts;
   const { path, closes } = wish;
+  // Only here: version 0.2 made streams with more, which must still be read and restored.
+  if (path.split("/").length > streamLimits.pathSegmentsMax)
+    throw invalid(`A path may have ${streamLimits.pathSegmentsMax} segments`);
   const {
     source,
     fork = null,

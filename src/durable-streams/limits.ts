@@ -4,7 +4,7 @@ const MiB = 1024 * 1024;
 
 export const streamLimits = {
   pathCharsMax: 1_000,
-  /** Of a path, and of a pattern: every pattern is tried on every path, at the product of both. */
+  /** Of a new path, and of a pattern: every pattern is tried on every path, at the product of both. */
   pathSegmentsMax: 32,
   patternSegmentsMax: 16,
   /** Of a content type, a Stream-Seq, a Producer-Id, a worker's name. */

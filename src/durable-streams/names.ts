@@ -6,13 +6,10 @@ import { invalid } from "./rejection.ts";
 
 /** The path, or a Rejection is thrown. Below the root of streams, not percent-encoded. */
 export function checkedPath(path: unknown): string {
-  const { pathCharsMax, pathSegmentsMax } = streamLimits;
+  const { pathCharsMax } = streamLimits;
   if (typeof path !== "string" || !/^\P{C}+$/u.test(path) || path.length > pathCharsMax)
     throw invalid(`A path must have 1 to ${pathCharsMax} characters, none a control character`);
-  const segments = path.split("/");
-  if (segments.length > pathSegmentsMax)
-    throw invalid(`A path may have ${pathSegmentsMax} segments`);
-  if (segments[0] === "__ds") throw invalid("Paths below __ds are not for streams");
+  if (path.split("/")[0] === "__ds") throw invalid("Paths below __ds are not for streams");
   return path;
 }
 

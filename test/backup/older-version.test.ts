@@ -6,6 +6,7 @@ import { pack, unpack } from "msgpackr";
 import { join } from "node:path";
 import { connect } from "../../edge/client/client.ts";
 import { reachCluster } from "../../src/backup/cluster-client.ts";
+import { streamLimits } from "../../src/durable-streams/limits.ts";
 import { runLine } from "../cli/memory-terminal.ts";
 import { newFolder, patience, startSite, type Folder, type Site } from "./site.ts";
 import files from "./written-by-0.2.json" with { type: "json" };
@@ -58,4 +59,24 @@ test("a node of version 0.2, which tells no definitions, is backed up", async ()
   };
   await site.backUp(folder, {}, await reachCluster({ fetch }, patience));
   expect(await ran(site, `backup verify ${folder.path}`)).toContain("nothing is damaged");
+});
+
+test("a stream with a deeper path than a new one may have is restored, read and deleted", async () => {
+  using folder = newFolder();
+  await using site = await startSite();
+  const { pathSegmentsMax } = streamLimits;
+  const url = `/compat/durable-streams/v1/stream/${"a/".repeat(pathSegmentsMax)}a`;
+  expect((await site.send(site.admin, `PUT ${url}`, ["hello"])).status).toBe(400);
+  {
+    // Version 0.2 had no such limit.
+    using older = new DisposableStack();
+    older.defer(() => void Object.assign(streamLimits, { pathSegmentsMax }));
+    Object.assign(streamLimits, { pathSegmentsMax: Infinity });
+    expect((await site.send(site.admin, `PUT ${url}`, ["hello"])).status).toBe(201);
+  }
+  await ran(site, `backup ${folder.path}`);
+  await using other = await startSite();
+  await ran(other, `restore ${folder.path}`);
+  expect(await (await other.send(other.admin, `GET ${url}`)).json()).toEqual(["hello"]);
+  expect((await other.send(other.admin, `DELETE ${url}`)).status).toBe(204);
 });
