@@ -350,8 +350,9 @@ export interface TopicVerbs {
   /** Creates. Refuses: invalid_topic_exception, topic_already_exists, invalid_partitions, invalid_replication_factor,
    *  invalid_config, storage_full, topic_being_deleted. Resolves when committed and every partition can be written. */
   create(topic: NewTopic, options?: CheckOnly): Promise<TopicDescription | Refusal>;
-  /** Refuses storage_full where the disk has no byte left; the topic may still go, once there is room. */
-  delete(name: string, options?: MeantTopic): Promise<Done>;
+  /** Refuses storage_full where the disk has no byte left; the topic may still go, once there is room.
+   *  `isLeftover`: the state of a query that has ended, which `delete.topic.enable=false` does not protect. */
+  delete(name: string, options?: MeantTopic & { readonly isLeftover?: boolean }): Promise<Done>;
   /** All or nothing. */
   alterConfigs(
     name: string,

@@ -128,14 +128,14 @@ export class TopicAdmin {
     return known.deleted && topics.byName(name) !== null ? await change() : outcome;
   }
 
-  async delete(name: string): Promise<Done> {
+  async delete(name: string, { isLeftover = false } = {}): Promise<Done> {
     const { topics, settings } = this.#parts;
     // Not unknownTopic(): nobody who deletes a topic wants to hear how to create it.
     const detail = `Cannot delete topic ${JSON.stringify(name.slice(0, 300))}: there is none`;
     const topic = await this.#lookFor(name, () => refuse("unknown_topic_or_partition", detail));
     if ("ok" in topic) return topic;
     if (isInternalTopic(name)) return ownShape(name);
-    if (!settings.deleteTopics)
+    if (!settings.deleteTopics && !isLeftover)
       return refuse("policy_violation", `Cannot delete ${name}: delete.topic.enable is false`);
     const { topicId } = topic.state;
     const applied = await this.#command({ kind: "deleteTopic", topicId });

@@ -27,7 +27,7 @@ export function topicVerbs(parts: BrokerParts): TopicVerbs {
   return {
     create: (topic, how) => shutdown.whileOpen(() => admin.create(topic, how)),
     delete: (name, how) =>
-      shutdown.whileOpen(() => admin.onMeant(name, how, () => admin.delete(name))),
+      shutdown.whileOpen(() => admin.onMeant(name, how, () => admin.delete(name, how))),
     alterConfigs: (name, changes, how) =>
       shutdown.whileOpen(() => admin.alterConfigs(name, changes, how)),
     addPartitions: (name, total, { topicId, ...how } = {}) =>

@@ -37,12 +37,26 @@ test.each([
 );
 
 test("a table whose leftovers cannot be deleted leaves the catalogue all the same", async () => {
-  await using node = await startSecureNode({ settings: { "delete.topic.enable": "false" } });
+  await using node = await startSecureNode();
   const sql = sqlAt(node.url, node.admin);
   await sql.rows(`${orders} ${revenue}`);
-  expect(await sql.refusal("TERMINATE ALL")).toContain("delete.topic.enable");
-  expect(await sql.refusal("DROP TABLE revenue")).toContain("delete.topic.enable");
+  using deletion = spyOn(node.node.broker.topics, "delete");
+  deletion.mockResolvedValue(refuse("storage_full", "No byte is left"));
+  expect(await sql.refusal("TERMINATE ALL")).toContain("No byte is left");
+  expect(await sql.refusal("DROP TABLE revenue")).toContain("No byte is left");
   expect(await sql.refusal("DESCRIBE revenue")).toContain("does not exist");
+}, 120_000);
+
+test("delete.topic.enable=false keeps a table's topic, and lets it be dropped and made again", async () => {
+  await using node = await startSecureNode({ settings: { "delete.topic.enable": "false" } });
+  const sql = sqlAt(node.url, node.admin);
+  await sql.rows(`${orders} ${revenue} INSERT INTO orders VALUES ('a', 1)`);
+  await sql.rows(`DROP TABLE revenue; ${revenue}`);
+  await sql.until("SELECT total FROM revenue", [[1]]);
+  expect(await sql.refusal("DROP TABLE revenue DELETE TOPIC")).toContain("delete.topic.enable");
+  const all = { prefix: "", after: "", limit: 100, internal: false };
+  const { items } = node.node.broker.topics.list(all);
+  expect(items.map(({ name }) => name.toLowerCase()).sort()).toEqual(["orders", "revenue"]);
 }, 120_000);
 
 test("a DROP ends a query whose view's topic cannot be read", async () => {

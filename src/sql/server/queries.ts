@@ -97,6 +97,6 @@ async function deleteTopic(
   name: string,
   topicId = broker.topics.named(name)?.topicId,
 ): Promise<void> {
-  const deleted = await broker.topics.delete(name, { topicId });
+  const deleted = await broker.topics.delete(name, { topicId, isLeftover: true });
   if (deleted.ok || deleted.code !== "unknown_topic_or_partition") granted(deleted);
 }
