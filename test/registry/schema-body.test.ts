@@ -90,6 +90,22 @@ test("a sink reads an id in the context of each topic's subject", async () => {
   expect((await converter.decode("eu", zero)).value).toEqual({ f: 0 });
 });
 
+test("a sink and SQL read an id in the context of the subject that their topic names", async () => {
+  await using broker = await twoContexts();
+  const client = connect(broker.url);
+  for (const topic of ["paid", "us"])
+    await client.admin.createTopic(topic, { configs: { "value.schema.subject": ":.eu:orders" } });
+  const converter = await avroAt(broker);
+  expect((await converter.decode("paid", zero)).value).toEqual({ f: 0 });
+  // Kafka's serializers know nothing of that config.
+  expect((await converter.decode("us", zero)).value).toEqual({ f: "" });
+
+  await client.send("paid", { value: { f: 7 } });
+  const { rows } = sqlAt(broker.url);
+  await rows("CREATE STREAM paid (f BIGINT) WITH (kafka_topic='paid', value_format='AVRO')");
+  expect(await rows("SELECT f FROM paid")).toEqual([[7]]);
+}, 60_000);
+
 test.each(["RecordNameStrategy", "TopicRecordNameStrategy"])(
   "a sink with %s is not misled by its topic's subject in another context",
   async (strategy) => {

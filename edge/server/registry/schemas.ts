@@ -1,5 +1,6 @@
 // /schemas: by id, by GUID, and all of them. A schema that the caller may see under no subject is not found.
 
+import { recordParts } from "../../../src/records/schema-id.ts";
 import type { Version } from "../../../src/registry/content.ts";
 import { rulesOf } from "../../../src/registry/data-contract.ts";
 import { fail } from "../../../src/registry/errors.ts";
@@ -8,6 +9,7 @@ import { registryLimits } from "../../../src/registry/limits.ts";
 import { resolveAlias } from "../../../src/registry/scopes.ts";
 import { versionBytes, type RegistryState } from "../../../src/registry/state.ts";
 import { contextOf, qualify } from "../../../src/registry/subject-names.ts";
+import { subjectOf } from "../../../src/registry/topic-schemas.ts";
 import { versionsWithGuid, versionsWithId } from "../../../src/registry/versions.ts";
 import { versionJson, type Operation, type RegistryCall } from "./call.ts";
 import { prefixFilter } from "./subjects.ts";
@@ -96,12 +98,25 @@ async function shown(call: RegistryCall): Promise<readonly Version[]> {
 }
 
 /** The versions with the id or GUID of the path. */
-function named({ params, query, context }: RegistryCall, state: RegistryState): readonly Version[] {
-  const { id = "", guid } = params;
-  const subject = resolveAlias(state, qualify(query.get("subject") ?? "", context));
-  if (guid !== undefined) return versionsWithGuid(state, guid.toLowerCase(), subject);
-  if (!/^-?\d+$/.test(id)) fail("not_found", `The id of a schema is a number, got '${id}'`);
-  return versionsWithId(state, Number(id), subject);
+function named(call: RegistryCall, state: RegistryState): readonly Version[] {
+  const { id = "", guid } = call.params;
+  if (guid === undefined && !/^-?\d+$/.test(id))
+    fail("not_found", `The id of a schema is a number, got '${id}'`);
+  const near = (subject: string) =>
+    guid === undefined
+      ? versionsWithId(state, Number(id), subject)
+      : versionsWithGuid(state, guid.toLowerCase(), subject);
+  const asked = qualify(call.query.get("subject") ?? "", call.context);
+  const subjects = [asked, ...configuredFor(call, asked)].map((one) => resolveAlias(state, one));
+  const owner = subjects.find((subject) => near(subject).some((one) => one.subject === subject));
+  return near(owner ?? subjects[0]);
+}
+
+/** Readers ask by TOPIC-key or TOPIC-value, also where that topic's config names another subject to write by. */
+function configuredFor({ http }: RegistryCall, subject: string): string[] {
+  const part = recordParts.find((one) => subject.endsWith(`-${one}`));
+  const topic = part && http.services.broker.topics.named(subject.slice(0, -part.length - 1));
+  return topic ? [qualify(subjectOf(topic, part))] : [];
 }
 
 function noSchema({ params }: RegistryCall): never {
