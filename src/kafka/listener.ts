@@ -83,7 +83,7 @@ export class Listener {
       defer: (fn) => world.defer(fn),
       setTimer: (delayMs, fn) => world.setTimer(delayMs, fn),
       httpUrl,
-      say: quieted(say, () => world.monotonic()),
+      say,
     };
     this.#events = {
       open: (wire) => table.opened(new Connection(parts, wire)),
@@ -94,7 +94,8 @@ export class Listener {
   }
 
   /** Throws what the runtime throws when the port cannot be bound (`code` EADDRINUSE, EACCES). */
-  static async open(options: ListenerOptions): Promise<Listener> {
+  static async open(given: ListenerOptions): Promise<Listener> {
+    const options = { ...given, say: quieted(given.say, () => given.services.world.monotonic()) };
     return new Listener(options, await bindAt(options.port, options));
   }
 
@@ -134,8 +135,12 @@ export class Listener {
   }
 }
 
-const bindAt = (port: number, { host, tls, services }: ListenerOptions): Promise<Listen> =>
-  bind({ hostname: host, port, allowHalfOpen: false, tls }, services.world);
+function bindAt(port: number, { host, tls, services, say }: ListenerOptions): Promise<Listen> {
+  // Such a client says only that it was disconnected.
+  const onPlainText = (from: string | undefined): void =>
+    say("warn", "Plain text was spoken to the Kafka port, which has TLS", { from });
+  return bind({ hostname: host, port, allowHalfOpen: false, tls, onPlainText }, services.world);
+}
 
 /** One warning a second, with how many there were: whoever sends rubbish must not fill the log. */
 function quieted(say: ConnectionParts["say"], now: () => number): ConnectionParts["say"] {

@@ -18,6 +18,8 @@ export interface Place {
   readonly allowHalfOpen: boolean;
   /** Left out: plain text. */
   readonly tls?: ServerTls | undefined;
+  /** Hears who has sent something other than TLS to a port that has it. Deno tells no address. */
+  readonly onPlainText?: (from: string | undefined) => void;
   /** TLS offers it, and wires can be released to node:http2. */
   readonly http2?: boolean;
 }
@@ -124,6 +126,10 @@ async function overTls(place: Place, tls: ServerTls, world: World): Promise<List
     allowHalfOpen: place.allowHalfOpen,
     noDelay: true,
     ...(place.http2 && { ALPNProtocols: ["h2", "http/1.1"] }),
+  });
+  // First: a socket that is destroyed forgets its address.
+  server.prependListener("tlsClientError", (fault: NodeJS.ErrnoException, socket: Socket) => {
+    if (fault.code === "ERR_SSL_WRONG_VERSION_NUMBER") place.onPlainText?.(socket.remoteAddress);
   });
   const sockets = await listenAt(server, place, world);
   return (events) => {

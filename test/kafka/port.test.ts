@@ -3,6 +3,8 @@ import { createMemoryStore } from "../../src/journal/memory-store.ts";
 import type { KafkaOptions } from "../../src/node/kafka-options.ts";
 import { startNode, type RunningNode } from "../../src/node/node.ts";
 import { startBroker, startCluster } from "../../src/testing/index.ts";
+import { startSecureNode } from "../security/secure-node.ts";
+import { tlsOf } from "../transport/certificates.ts";
 import { requestBytes, WireClient } from "./wire-client.ts";
 
 const first = await startBroker();
@@ -82,4 +84,21 @@ test("a Kafka client at the HTTP port gets nothing to take for a length, and the
   await node.stop({ graceMs: 0 });
   expect(heard).toEqual(["", ""]);
   expect(messages.filter((message) => message.includes("to the HTTP port"))).toHaveLength(1);
+});
+
+test("the log tells of plain text at a port with TLS", async () => {
+  const warned = Promise.withResolvers<unknown[]>();
+  await using node = await startSecureNode({
+    tls: tlsOf("server"),
+    log: {
+      level: "warn",
+      write: (_, ...line) => void (line[0].startsWith("Plain") && warned.resolve(line)),
+    },
+  });
+  await using client = await WireClient.connect(node.kafka);
+  await client.send(requestBytes({ name: "ApiVersions", version: 0, body: {} }));
+  expect(await warned.promise).toEqual([
+    "Plain text was spoken to the Kafka port, which has TLS",
+    { from: "127.0.0.1" },
+  ]);
 });
