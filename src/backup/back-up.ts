@@ -122,21 +122,25 @@ export function checkSelection(
     throw new Fault("unknown_topic_or_partition", `--topic ${vain} matches no topic`);
 }
 
-/** The topics to go on from. Not one with a missing object; nor a compacted one whose tombstones may have come and gone since,
- *  or the keys that they deleted would live again. */
+/** The topics to go on from. Not one with a missing object; nor one that was restored under its id since, for its last
+ *  records may be the same though others are not; nor a compacted one whose tombstones may have come and gone since, or the keys that
+ *  they deleted would live again. */
 async function usable(
   archive: Archive,
   before: Manifest,
   cut: Answer<"cut">,
 ): Promise<SavedTopic[]> {
   const there = new Set((await archive.objects()).map(({ key }) => key));
-  const tombstonesMs = new Map(cut.topics.map((topic) => [topic.topicId, topic.tombstoneMs]));
+  const current = new Map(cut.topics.map((topic) => [topic.topicId, topic]));
   const ageMs = cut.takenAt - before.takenAt;
-  return before.topics.filter(
-    (topic) =>
-      ageMs < Math.min(tombstonesMs.get(topic.topicId) ?? Infinity, tombstoneMsOf(topic)) / 2 &&
-      objectsOf(topic).every((object) => there.has(objectKey(object))),
-  );
+  return before.topics.filter((topic) => {
+    const { tombstoneMs, restoredAt = 0 } = current.get(topic.topicId) ?? {};
+    return (
+      restoredAt <= before.takenAt &&
+      ageMs < Math.min(tombstoneMs ?? Infinity, tombstoneMsOf(topic)) / 2 &&
+      objectsOf(topic).every((object) => there.has(objectKey(object)))
+    );
+  });
 }
 
 /** When it was backed up; Infinity: it was not compacted. */

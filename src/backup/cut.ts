@@ -13,7 +13,7 @@ import { isSoleTable } from "../broker/internal-shapes.ts";
 import { chosenFactor } from "../cluster/layout.ts";
 import { allows, rulesOf } from "../cluster/placement-rules.ts";
 import { durableStreamsTopic, isInternalTopic, s2Topic } from "../cluster/topic-names.ts";
-import { isBeingRestored } from "../cluster/topic-owner.ts";
+import { isBeingRestored, restoredAtOf } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { uuidV4 } from "../cluster/uuid.ts";
 import { Fault, granted, isDamaged } from "../errors.ts";
@@ -182,6 +182,7 @@ async function cutOf({ broker }: Asked, topic: TopicState): Promise<CutTopic> {
       .filter(({ source }) => source === "broker")
       .map((config) => [config.name, config.value]),
     tombstoneMs: settings.compaction?.tombstoneMs ?? null,
+    restoredAt: restoredAtOf(topic),
     partitions: bounds.map(({ logStartOffset, lastStableOffset, highWatermark }, at) => ({
       start: logStartOffset,
       stable: lastStableOffset,

@@ -3,7 +3,17 @@
 //
 // Promise: both sides read the other's words field by field. Left to others: answering (answers.ts), asking (cluster-client.ts).
 
-import { bytes, flag, list, nullable, number, oneOf, shape, text } from "../broker/call-fields.ts";
+import {
+  bytes,
+  flag,
+  list,
+  nullable,
+  number,
+  oneOf,
+  optional,
+  shape,
+  text,
+} from "../broker/call-fields.ts";
 import {
   clusterFields,
   count,
@@ -34,6 +44,8 @@ const cutTopic = shape({
   ...topicFields,
   /** delete.retention.ms; null: it is not compacted. */
   tombstoneMs: nullable(number),
+  /** When it came from a backup under the id that it had. Left out: it did not, or version 0.2 answers. */
+  restoredAt: optional(number),
   /** `bytes`: what the log holds; told of compacted topics only. */
   partitions: list(shape({ start: count, stable: count, end: count, bytes: count })),
 });

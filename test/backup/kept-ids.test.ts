@@ -188,3 +188,29 @@ test("a view's name leads to its app behind a jump", async () => {
     await claimOf(connect(b.url, { token: b.admin }), "view.totals"),
   ]).toMatchObject([{ rows: [{ key: "x", value: 1 }] }, { app: "shop" }]);
 });
+
+test("a topic that is deleted and restored again under its id is copied anew, once", async () => {
+  using lost = newFolder();
+  using backups = newFolder();
+  await using a = await startSite();
+  await using b = await startSite();
+  const { topicId } = await a.create("in");
+  await a.write("in", ["k=first"]);
+  const { takenAt } = await a.backUp(lost);
+  await a.write("in", ["k=second"]);
+  await a.backUp(lost);
+  const line = `restore ${lost.path} --topic in --keep-id --jump-offsets`;
+  await b.run(`${line} --until ${new Date(takenAt).toISOString()}`);
+  await b.backUp(backups, { topics: ["in"] });
+  await b.broker.topics.delete("in");
+  while (b.broker.controller.state.deleted.has(topicId))
+    await Promise.all([b.broker.runRetention(), Bun.sleep(10)]);
+  await b.run(line);
+  expect(await b.read("in")).toEqual(["0 k=first", "1 k=second"]);
+  await b.backUp(backups, { topics: ["in"] });
+  await b.run(`restore ${backups.path} --topic in --as copy`);
+  expect(await b.read("copy")).toEqual(await b.read("in"));
+  const saved = backups.objects();
+  await b.backUp(backups, { topics: ["in"] });
+  expect(backups.objects()).toEqual(saved);
+});
