@@ -34,7 +34,7 @@ import { isLossAt } from "../records/loss-batch.ts";
 import type { Archive } from "./archive.ts";
 import type { Cluster } from "./cluster-client.ts";
 import { bytesOf, type SavedObject, type SavedPartition } from "./manifest.ts";
-import type { CutTopic, Question } from "./protocol.ts";
+import type { Answer, CutTopic, Question } from "./protocol.ts";
 
 export interface CopyParts {
   readonly cluster: Cluster;
@@ -75,11 +75,7 @@ export class PartitionCopy {
   /** `before`: the same partition in an earlier backup. Throws topic_recreated if the topic is gone. */
   async save(before: SavedPartition | undefined): Promise<SavedPartition> {
     const { stable, end } = this.#cut;
-    const { differs, sample } = await this.#parts.cluster.ask("compare", {
-      ...this.#place,
-      sample: before?.sample ?? null,
-      end: stable,
-    });
+    const { differs, sample } = await this.#compare(before?.sample ?? null, stable);
     const isSameLog = before !== undefined && !differs && !(await this.#endsInJump(before));
     const base = isSameLog && this.#continues(before) ? before : null;
     const from = Math.max(base?.stable ?? 0, this.#start);
@@ -97,10 +93,24 @@ export class PartitionCopy {
       start,
       stable,
       end,
-      sample,
+      sample: await this.#lastOf(objects.findLast(isKept), [sample, base?.sample]),
       objects: objects.filter(isKept),
       tail: tail.filter(isKept),
     };
+  }
+
+  #compare(sample: SavedPartition["sample"], end: number): Promise<Answer<"compare">> {
+    return this.#parts.cluster.ask("compare", { ...this.#place, sample, end });
+  }
+
+  /** Its last record. A sample from the log's end may be another, or none, where aborted records or a jump lie between. */
+  async #lastOf(
+    object: SavedObject | undefined,
+    known: readonly (SavedPartition["sample"] | undefined)[],
+  ): Promise<SavedPartition["sample"]> {
+    if (object === undefined) return null;
+    const last = known.find((one) => one?.offset === object.nextOffset - 1);
+    return last ?? (await this.#compare(null, object.nextOffset)).sample;
   }
 
   /** A jump has passed over the last offset that was saved: the log has lost it, and has no other record there to compare. */

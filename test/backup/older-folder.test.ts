@@ -80,3 +80,20 @@ test("a long transaction that is aborted during a backup does not make the next 
   await site.backUp(backups, { topics: ["orders"] });
   expect(backups.objects()).toEqual(saved);
 });
+
+test.each([
+  ["a few", 2],
+  ["many", 2_000],
+])("the last saved record is compared also where %s aborted ones follow it", async (_, times) => {
+  const [kept, added] = [20, times + 2].map((length) => Array<string>(length).fill("k=1"));
+  const restored = await restoredAfter({
+    copied: (site) => site.write("orders", kept),
+    async undone(site) {
+      await site.write("orders", ["lost=1"]);
+      const end = await site.begin("orders", "never=1", [0], times);
+      await end("abort");
+    },
+    since: (site) => site.write("orders", added),
+  });
+  expect(restored).toEqual([...kept, ...added].map((text, offset) => `${offset} ${text}`));
+});
