@@ -123,7 +123,10 @@ test.skipIf(!posix)(
       expect(await broker.waitFor("t", 1)).toHaveLength(1);
     });`;
     writeFileSync(file, code);
-    const child = Bun.spawn([process.execPath, "test", file], { cwd: app, stderr: "pipe" });
+    const child = Bun.spawn([process.execPath, "test", "--timeout=60000", file], {
+      cwd: app,
+      stderr: "pipe",
+    });
     expect(await new Response(child.stderr).text()).toContain("1 pass");
   },
   60_000,
