@@ -45,6 +45,8 @@ export interface TopicFacts {
   readonly partitions: number;
   readonly replicas?: number;
   readonly retentionMs?: number;
+  /** What `key.schema.subject` and `value.schema.subject` name, if the caller may see configs. */
+  readonly subjects?: Readonly<Record<"KEY" | "VALUE", string | undefined>>;
 }
 
 export interface NewTopic {

@@ -106,6 +106,35 @@ test("a sink and SQL read an id in the context of the subject that their topic n
   expect(await rows("SELECT f FROM paid")).toEqual([[7]]);
 }, 60_000);
 
+test("SQL makes no TOPIC-value whose ids would hide those of the subject that the topic names", async () => {
+  await using broker = await startBroker();
+  const ask = registryAt(`${broker.url}/compat/registry`);
+  await ask("POST /subjects/:.eu:orders/versions", { schema: record("R", "long") });
+  const client = connect(broker.url);
+  await client.admin.createTopic("paid", { configs: { "value.schema.subject": ":.eu:orders" } });
+  await client.send("paid", { value: { f: 0 } });
+  const { rows, refusal } = sqlAt(broker.url);
+  const paid = "kafka_topic='paid', value_format='AVRO'";
+  await rows(`CREATE STREAM paid (f BIGINT) WITH (${paid});
+    CREATE STREAM by_id WITH (${paid}, value_schema_id=1);
+    CREATE STREAM other (f BIGINT) WITH (kafka_topic='other', value_format='JSON', partitions=1)`);
+  expect(await rows("SELECT f FROM paid")).toEqual([[0]]);
+  for (const write of [
+    "INSERT INTO paid VALUES (5)",
+    "INSERT INTO paid SELECT f FROM other",
+    `CREATE STREAM copy WITH (${paid}) AS SELECT f FROM other`,
+  ])
+    expect(await refusal(write)).toContain("Make paid-value an alias of it");
+  await rows("INSERT INTO by_id VALUES (6)");
+  expect(await registryOf(client, new AbortController().signal)("/subjects")).toEqual([
+    ":.eu:orders",
+  ]);
+
+  await ask("PUT /config/paid-value", { alias: ":.eu:orders" });
+  await rows(`CREATE STREAM aliased WITH (${paid}); INSERT INTO aliased VALUES (7)`);
+  expect(await rows("SELECT f FROM paid")).toEqual([[0], [6], [7]]);
+}, 60_000);
+
 test.each(["RecordNameStrategy", "TopicRecordNameStrategy"])(
   "a sink with %s is not misled by its topic's subject in another context",
   async (strategy) => {

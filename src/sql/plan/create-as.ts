@@ -27,11 +27,12 @@ import { topicResult, viewResult, type Result } from "./result.ts";
 import { analyse, type Dialect, type Output } from "./select.ts";
 import { inputsOf, readsOf, sourcesOf, type Step } from "./steps.ts";
 import {
+  checkOwnSchemas,
   checkStorage,
   formatOf,
   parts,
   schemaById,
-  schemasOf,
+  schemasFor,
   timestampOf,
   topicsFor,
   withDefaultWrapping,
@@ -200,16 +201,15 @@ async function stored(
   };
   refuseLoop(sink, step);
   checkStorage(sink);
+  await checkOwnSchemas(sink, context);
   const first =
     (await context.describeTopic(model.name)) ??
     fail("unknown_source", `The topic ${model.name} does not exist any more`);
   const windowMs = statement.query.window?.retentionMs;
   const like = windowMs === undefined ? first : { ...first, retentionMs: windowMs };
-  return {
-    sink,
-    createTopics: await topicsFor(sink, { given, like }, context),
-    registerSchemas: parts.flatMap((part) => schemasOf(sink, part, byId[part])),
-  };
+  const createTopics = await topicsFor(sink, { given, like }, context);
+  const schemas = parts.map((part) => schemasFor(sink, { part, byId: byId[part] }, context));
+  return { sink, createTopics, registerSchemas: (await Promise.all(schemas)).flat() };
 }
 
 function refuseLoop(sink: Stored, step: Step): void {

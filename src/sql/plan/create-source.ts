@@ -30,7 +30,7 @@ import {
   formatOf,
   latestSchema,
   schemaById,
-  schemasOf,
+  schemasFor,
   timestampOf,
   topicsFor,
   withDefaultWrapping,
@@ -85,8 +85,10 @@ export async function createSource(
     changes: [putSource(source), ...(source.view ? [putQuery(keeperOf(source, context))] : [])],
     createTopics: await topicsFor(source, { given }, context),
     registerSchemas: [
-      ...(key.isKnown ? [] : schemasOf(source, "KEY", key.byId)),
-      ...(value.isKnown ? [] : schemasOf(source, "VALUE", value.byId)),
+      ...(key.isKnown ? [] : await schemasFor(source, { part: "KEY", byId: key.byId }, context)),
+      ...(value.isKnown
+        ? []
+        : await schemasFor(source, { part: "VALUE", byId: value.byId }, context)),
     ],
   });
 }

@@ -3,6 +3,7 @@
 import { topicNameFault } from "../../legal-topic-name.ts";
 import { plural } from "../../plural.ts";
 import { schemaPathIn, subjectPath } from "../../records/schema-id.ts";
+import { contextOf, defaultContext, qualify } from "../../registry/subject-names.ts";
 import {
   caseHint,
   columnsOf,
@@ -151,6 +152,7 @@ export async function withGrownSchema(source: Stored, context: Planning): Promis
 
 /** Throws SqlError while the latest lacks a column: the topic's other readers would not know a schema of SQL's making. */
 export async function withSchemaToWrite(source: Stored, context: Planning): Promise<Stored> {
+  await checkOwnSchemas(source, context);
   const grown = await withGrownSchema(source, context);
   const column = columnWithoutField(grown);
   if (column === undefined) return grown;
@@ -174,6 +176,43 @@ export function schemasOf(source: Stored, part: Part, byId: SchemaUse | undefine
   if (byId !== undefined) return [{ subject, body: byId.schema.body }];
   const made = schemaToRegister(specOf(source, part));
   return made === undefined ? [] : [newSchema(subject, made)];
+}
+
+/** The same, for a statement that makes the source: none that would hide the ids of its topic's records. */
+export async function schemasFor(
+  source: Stored,
+  { part, byId }: { part: Part; byId: SchemaUse | undefined },
+  context: Planning,
+): Promise<NewSchema[]> {
+  const schemas = schemasOf(source, part, byId);
+  const hides = schemas.length > 0 && (await hiddenSubject(source, part, context)) !== undefined;
+  return hides ? [] : schemas;
+}
+
+/** Throws SqlError where writing would register such a schema. */
+export async function checkOwnSchemas(source: Stored, context: Planning): Promise<void> {
+  for (const part of parts) {
+    const spec = specOf(source, part);
+    if (spec.schema !== undefined || schemaToRegister(spec) === undefined) continue;
+    const hidden = await hiddenSubject(source, part, context);
+    if (hidden === undefined) continue;
+    const { name } = source.topic;
+    fail(
+      "invalid_format",
+      `Cannot write to ${printName(source.name)}: the topic ${name} goes by the subject ${hidden}, whose ids count in another context. Make ${subjectOf(name, part)} an alias of it and take the columns from there, or give ${part}_SCHEMA_ID`,
+    );
+  }
+}
+
+/** The subject of another context that the topic's config names, while there is no TOPIC-value: that would win for each id that both have. */
+async function hiddenSubject(
+  { topic: { name } }: Stored,
+  part: Part,
+  context: Planning,
+): Promise<string | undefined> {
+  const named = (await context.describeTopic(name))?.subjects?.[part] ?? "";
+  if (contextOf(qualify(named)) === defaultContext) return undefined;
+  return (await latestSchema(name, part, context)) === undefined ? named : undefined;
 }
 
 /** Throws SqlError where the columns cannot lie in the topic as it says. */

@@ -230,6 +230,7 @@ class Runner {
     return {
       partitions,
       replicas,
+      subjects: { KEY: configs["key.schema.subject"], VALUE: configs["value.schema.subject"] },
       ...("retention.ms" in configs && { retentionMs: Number(configs["retention.ms"]) }),
     };
   }
