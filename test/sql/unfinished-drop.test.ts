@@ -59,6 +59,24 @@ test("delete.topic.enable=false keeps a table's topic, and lets it be dropped an
   expect(items.map(({ name }) => name.toLowerCase()).sort()).toEqual(["orders", "revenue"]);
 }, 120_000);
 
+test("a statement that fails behind its write to the catalogue does not say that it did nothing", async () => {
+  await using node = await startSecureNode({ settings: { "delete.topic.enable": "false" } });
+  const sql = sqlAt(node.url, node.admin);
+  const problemOf = async (text: string) => (await sql.post({ sql: text })).json();
+  const halfDone = { sideEffects: "unknown", detail: expect.stringContaining("has taken effect") };
+  await sql.rows(`${orders} ${revenue}`);
+  expect(await problemOf("DROP STREAM orders")).toMatchObject({ sideEffects: "none" });
+  {
+    using deletion = spyOn(node.node.broker.topics, "delete");
+    deletion.mockResolvedValue(refuse("storage_full", "No byte is left"));
+    expect(await problemOf("TERMINATE ALL")).toMatchObject({ ...halfDone, code: "storage_full" });
+  }
+  expect(await problemOf("DROP TABLE revenue DELETE TOPIC")).toMatchObject({
+    ...halfDone,
+    code: "policy_violation",
+  });
+}, 120_000);
+
 test("a DROP ends a query whose view's topic cannot be read", async () => {
   await using node = await startSecureNode();
   const sql = sqlAt(node.url, node.admin);

@@ -81,6 +81,8 @@ export class Script {
   #settings: SqlSettings;
   #stored!: StoredCatalogue;
   #at = 0;
+  /** The last statement that has written to the catalogue. */
+  #writtenAt = -1;
   #conflicts = 0;
 
   /** Throws SqlError. A door that makes statements by itself gives them as `statements`. */
@@ -122,6 +124,15 @@ export class Script {
 
   /** Call it once, with the settings that no caller can make. Throws SqlError or Fault; what was done before stays done. */
   async *run(doorSettings: Settings = {}): AsyncGenerator<SqlEvent> {
+    try {
+      yield* this.#runAll(doorSettings);
+    } catch (thrown) {
+      const isHalfDone = this.#writtenAt === this.#at && thrown !== this.#parts.signal.reason;
+      throw isHalfDone && thrown instanceof Fault ? halfDone(thrown) : thrown;
+    }
+  }
+
+  async *#runAll(doorSettings: Settings): AsyncGenerator<SqlEvent> {
     const { jobs, rights, step, signal } = this.#parts;
     if (this.statements.some(({ statement }) => !everydayKinds.includes(statement.kind)))
       await this.#parts.confirmCaller();
@@ -305,7 +316,10 @@ export class Script {
   }
 
   #took(written: StoredCatalogue | null): boolean {
-    if (written !== null && written !== this.#stored) this.#parts.onChanged();
+    if (written !== null && written !== this.#stored) {
+      this.#writtenAt = this.#at;
+      this.#parts.onChanged();
+    }
     if (written !== null) [this.#stored, this.#conflicts] = [written, 0];
     else if (++this.#conflicts > conflictsMax)
       throw new Fault("overloaded", "Too many statements change the catalogue at once");
@@ -334,6 +348,13 @@ export class Script {
     }
     return notes;
   }
+}
+
+/** What was refused may have done nothing, but its statement has: a DROP has dropped its source by then. */
+function halfDone(cause: Fault): Fault {
+  const { code, message, retryAfterMs, members } = cause;
+  const detail = `The statement has taken effect, but was not finished. ${message}`;
+  return new Fault(code, detail, { cause, sideEffects: "unknown", retryAfterMs, members });
 }
 
 /** A node plans again one by one. Side by side only one wins each round: twelve statements took 78 Workers. */
