@@ -35,9 +35,10 @@ export async function listAcls(call: Invocation): Promise<number> {
   return 0;
 }
 
-/** A --deny that can match nothing would protect nothing. */
+/** A --deny that can match nothing would protect nothing. A subject counts as a topic, with its context, and Protobuf's imports are paths. */
 function checkTopicPattern(pattern: string): void {
-  if (topicNameFault(pattern.replace(/\*$/, "x")) === null) return;
+  const name = pattern.replace(/^:\.[\w.-]+:/, "").replaceAll("/", "x");
+  if (topicNameFault(name.replace(/\*$/, "x")) === null) return;
   throw new WrongUsage(
     `No topic can match "${pattern}". --topic takes a name, a prefix with * at its end, or *; repeat it for several`,
   );
