@@ -142,16 +142,15 @@ function bindAt(port: number, { host, tls, services, say }: ListenerOptions): Pr
   return bind({ hostname: host, port, allowHalfOpen: false, tls, onPlainText }, services.world);
 }
 
-/** One warning a second, with how many there were: whoever sends rubbish must not fill the log. */
+/** One warning of a kind a second, with how many there were: whoever sends rubbish must not fill the log, nor hide failed logins. */
 function quieted(say: ConnectionParts["say"], now: () => number): ConnectionParts["say"] {
-  let silentUntil = -Infinity;
-  let times = 0;
+  const kinds = new Map<string, { silentUntil: number; times: number }>();
   return (level, message, facts) => {
     if (level === "error") return say(level, message, facts);
-    times += 1;
-    if (now() < silentUntil) return;
-    silentUntil = now() + 1_000;
+    const { silentUntil = -Infinity, times: before = 0 } = kinds.get(message) ?? {};
+    const times = before + 1;
+    if (now() < silentUntil) return void kinds.set(message, { silentUntil, times });
+    kinds.set(message, { silentUntil: now() + 1_000, times: 0 });
     say(level, message, times === 1 ? facts : { ...facts, times });
-    times = 0;
   };
 }

@@ -102,3 +102,21 @@ test("the log tells of plain text at a port with TLS", async () => {
     { from: "127.0.0.1" },
   ]);
 });
+
+test("a warning of one kind hides none of another", async () => {
+  const messages: string[] = [];
+  const node = await start({ listen: taken, advertise: null, isMovable: true }, messages);
+  const tlsHello = Buffer.from("1603010200010001fc0303", "hex");
+  const negativeSize = Buffer.alloc(12, 0xff);
+  messages.length = 0;
+  for (const bytes of [tlsHello, negativeSize]) {
+    await using client = await WireClient.connect(node.kafka!);
+    await client.send(bytes);
+    await client.frame();
+  }
+  await node.stop({ graceMs: 0 });
+  expect(messages.filter((one) => one.includes("Kafka port"))).toEqual([
+    "TLS was spoken to the Kafka port, which has none",
+    "A connection to the Kafka port was closed",
+  ]);
+});
