@@ -7,7 +7,7 @@
 // they mean what they mean in a query that runs on. Left to others: who may read a view, and keeping its epochs whole.
 
 import { Fault, stoppingFault } from "../errors.ts";
-import type { ViewTable } from "../views/table.ts";
+import type { ReadRows, ViewTable } from "../views/table.ts";
 import type { Timer, World } from "../world.ts";
 import { valueOfCell, type Cell } from "./cells.ts";
 import { compileCondition } from "./compile.ts";
@@ -115,7 +115,7 @@ export class Pulls {
     return this.#glance(question) ?? (await this.#inChild(question, limits));
   }
 
-  /** The JSON texts of a view's rows. `where` and `order` are what follows WHERE and ORDER BY. Throws as run(). */
+  /** Some of a view's rows. `where` and `order` are what follows WHERE and ORDER BY. Throws as run(). */
   async rows(
     table: ViewTable,
     asked: {
@@ -123,8 +123,9 @@ export class Pulls {
       readonly order?: string | undefined;
       readonly limit: number;
       readonly offset?: number | undefined;
-    } & Limits,
-  ): Promise<string[]> {
+    } & Limits &
+      Pick<Question, "copy">,
+  ): Promise<ReadRows> {
     const query: Query = {
       with: [],
       distinct: false,
@@ -139,9 +140,10 @@ export class Pulls {
       offset: { kind: "integer", text: String(asked.offset ?? 0) },
     };
     // An app's view has no columns before its first row.
-    if (table.columns.length === 0) return [];
-    const { rows } = await this.run(query, [table], asked);
-    return rows.map(([json]) => json as string);
+    if (table.columns.length === 0) return { rows: [], asOf: table.asOf };
+    const question = { query, tables: [table], copy: asked.copy };
+    const { rows, asOf = table.asOf } = await this.#answer(question, asked);
+    return { rows: rows.map(([json]) => json as string), asOf };
   }
 
   /** Calls `work` as soon as no process reads the file, and starts no query in one until then. It replaces work that waits. */

@@ -5,8 +5,9 @@ import { Fault } from "../errors.ts";
 import { SqlError } from "../sql/errors.ts";
 import { rowFilter, type Pulls } from "../sql/pull.ts";
 import type { World } from "../world.ts";
-import { usualRowsMax, type ViewTable } from "./table.ts";
+import { usualRowsMax, type ReadRows } from "./table.ts";
 import { ResultTail, RowTail, type Filter, type Tail } from "./tail.ts";
+import type { HeldView } from "./views.ts";
 
 type Asked = Parameters<Pulls["rows"]>[1];
 
@@ -16,15 +17,15 @@ export interface TailChoice extends Pick<Asked, "where" | "order" | "principal">
   readonly cursor?: string | undefined;
 }
 
-/** The rows' JSON texts. */
-export function rowsOf(pulls: Pulls, view: ViewTable, asked: Asked): Promise<string[]> {
-  return pulls.rows(view, asked).catch(refused);
+/** Their `asOf` may be later than the view's, for whole epochs come in while a query waits for its process. */
+export function rowsOf(pulls: Pulls, view: HeldView, asked: Asked): Promise<ReadRows> {
+  return pulls.rows(view, { ...asked, copy: view.follower.copy.incarnation }).catch(refused);
 }
 
 /** Checks the choice against the view's columns so far. */
 export async function tailOf(
   { pulls, world }: { readonly pulls: Pulls; readonly world: World },
-  view: ViewTable,
+  view: HeldView,
   choice: TailChoice,
 ): Promise<Tail> {
   const { where, order, limit, cursor, principal } = choice;

@@ -37,6 +37,12 @@ export interface AsOf {
   readonly offsets: Readonly<Record<string, readonly number[]>>;
 }
 
+/** Some rows as JSON texts, and how far they reach. */
+export interface ReadRows {
+  readonly rows: readonly string[];
+  readonly asOf: AsOf;
+}
+
 /** Who may read this topic may read the view. Names of views do not mind case. */
 export const topicOfView = (name: string): string => `${viewTopicPrefix}${name.toLowerCase()}`;
 

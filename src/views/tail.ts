@@ -10,7 +10,7 @@ import type { SqlValue } from "../journal/sqlite.ts";
 import type { World } from "../world.ts";
 import { changesIn, hasChanged } from "./changes.ts";
 import { goneOffsets } from "./copy.ts";
-import type { AsOf, ViewTable } from "./table.ts";
+import type { AsOf, ReadRows, ViewTable } from "./table.ts";
 import type { HeldView } from "./views.ts";
 
 export interface TailEvent {
@@ -136,11 +136,10 @@ export class RowTail implements Tail {
 /** The whole result of a query, such as the first ten by some order, whenever it is another. A row's id is its place. */
 export class ResultTail implements Tail {
   readonly hasMore = false;
-  readonly #query: (view: HeldView) => Promise<readonly string[]>;
+  readonly #query: (view: HeldView) => Promise<ReadRows>;
   #last: { build: string; offsets: readonly number[]; digest: string } | null = null;
 
-  /** `query` gives the rows' JSON texts. */
-  constructor(query: (view: HeldView) => Promise<readonly string[]>) {
+  constructor(query: (view: HeldView) => Promise<ReadRows>) {
     this.#query = query;
   }
 
@@ -153,10 +152,10 @@ export class ResultTail implements Tail {
       last.offsets = offsets;
       return null;
     }
-    const texts = await this.#query(view);
+    const { rows: texts, asOf } = await this.#query(view);
     this.#last = { build, offsets, digest: hash("sha256", texts.join("\n")) };
     if (this.#last.digest === last?.digest) return null;
     const rows = texts.map((json, at) => ({ id: String(at), json }));
-    return { kind: "rows", rows, more: false, asOf: view.asOf, cursor: undefined };
+    return { kind: "rows", rows, more: false, asOf, cursor: undefined };
   }
 }

@@ -98,10 +98,13 @@ export class Views {
   rows(
     name: string,
     asked: Parameters<typeof rowsOf>[2],
-  ): Promise<{ view: ViewTable; rows: string[] }> {
+  ): Promise<{ view: ViewTable; rows: readonly string[] }> {
     return this.read(
       [name],
-      async ([view]) => ({ view, rows: await rowsOf(this.pulls, view, asked) }),
+      async ([view]) => {
+        const { rows, asOf } = await rowsOf(this.pulls, view, asked);
+        return { view: { ...view, asOf }, rows };
+      },
       asked.signal,
     );
   }

@@ -235,7 +235,7 @@ describe("limits", () => {
 describe("a view's rows", () => {
   test("come as their JSON, by where and order", async () => {
     expect(await pulls.rows(scores, { where: "total > 1", order: "total desc", limit: 1 })).toEqual(
-      ['{"key":"b","total":7.5,"isNew":true}'],
+      { rows: ['{"key":"b","total":7.5,"isNew":true}'], asOf: scores.asOf },
     );
   });
 

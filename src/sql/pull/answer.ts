@@ -1,7 +1,7 @@
 // Runs a pull query to its end, in the node or in its child.
 
 import type { SqlRow } from "../../journal/sqlite.ts";
-import type { ViewTable } from "../../views/table.ts";
+import type { AsOf, ViewTable } from "../../views/table.ts";
 import type { Settings } from "../catalogue.ts";
 import { fail } from "../errors.ts";
 import { jsonRowWriter } from "../formats/json-values.ts";
@@ -23,6 +23,8 @@ export interface Question {
   readonly asLines?: boolean;
   /** The limits of functions, and the form of times in those lines. */
   readonly settings?: Settings;
+  /** The incarnation of the copy whose `asOf` is wanted. */
+  readonly copy?: string | undefined;
 }
 
 export interface Answer {
@@ -30,6 +32,8 @@ export interface Answer {
   readonly rows: readonly Row[];
   /** For the processing log: why values are null that could not be computed; the first few. */
   readonly errors: readonly string[];
+  /** Of the `copy` as a child saw it: that may be epochs later than when the question was put. */
+  readonly asOf?: AsOf;
 }
 
 /** Of an answer, roughly as it is written. */

@@ -47,11 +47,12 @@ async function serve(): Promise<void> {
   watcher.on("error", die);
   process.on("disconnect", die);
   // The second thread loads none of these.
-  const [{ answer }, { Scanner }, { loadFunctions }, { SqlError }] = await Promise.all([
+  const [{ answer }, { Scanner }, { loadFunctions }, { SqlError }, { Copy }] = await Promise.all([
     import("./answer.ts"),
     import("./scan.ts"),
     import("../functions/plugins.ts"),
     import("../errors.ts"),
+    import("../../views/copy.ts"),
   ]);
   if ("Deno" in globalThis) (await import("../../deno-chains.ts")).verifyChainsOnDeno();
   const functions = await loadFunctions(process.argv.slice(2));
@@ -67,9 +68,10 @@ async function serve(): Promise<void> {
     enter(++count);
     let outcome: Reply["outcome"];
     try {
-      const answered = scanner.inSnapshot(request.tables[0].path, () =>
-        answer(request, { functions, scan: (scan) => scanner.scan(scan) }),
-      );
+      const answered = scanner.inSnapshot(request.tables[0].path, (db) => ({
+        ...answer(request, { functions, scan: (scan) => scanner.scan(scan) }),
+        ...(request.copy !== undefined && { asOf: new Copy(db, request.copy).asOf }),
+      }));
       outcome = { packed: Buffer.from(pack(answered)).toString("base64") };
     } catch (thrown) {
       outcome = {

@@ -54,12 +54,12 @@ export class Scanner {
   #isInSnapshot = false;
 
   /** The scans within `read` see one state of the file. The node goes on writing it, and a changed row gets a new rowid. */
-  inSnapshot<T>(path: string, read: () => T): T {
+  inSnapshot<T>(path: string, read: (db: Connection) => T): T {
     const db = this.#open(path);
     db.exec("BEGIN");
     this.#isInSnapshot = true;
     try {
-      return read();
+      return read(db);
     } finally {
       this.#isInSnapshot = false;
       db.rollBack();

@@ -8,6 +8,7 @@ import { Steps } from "../../../edge/server/steps.ts";
 import { Fault } from "../../../src/errors.ts";
 import { app, type App } from "../../../src/streams/index.ts";
 import { Client } from "../../../src/cli/client.ts";
+import { Child } from "../../../src/sql/pull/child.ts";
 import { resetApp } from "../../../src/streams/runtime/reset.ts";
 import { viewRecord } from "../../../src/streams/runtime/view-row.ts";
 import { readViewRecord } from "../../../src/views/copy.ts";
@@ -97,6 +98,42 @@ test("a view is listed and read, by a condition and in an order, from before its
     expect(await get(url, `/products${path}`)).toMatchObject({ status: 400 });
   expect(await get(url, "/nothing")).toMatchObject({ status: 404, code: "view_not_found" });
 }, 30_000);
+
+test("asOf is that of the rows, also if an epoch comes in while their query waits for its process", async () => {
+  await using rig = await Rig.start();
+  const { url } = rig.broker;
+  const write = (prices: Record<string, number>) => rig.broker.send("products", priced(prices));
+  await write({ kettle: 30 });
+  const task = rig.run({ graph: shop().graph });
+  await dealtWith(task, 1);
+  let count = 1;
+  // oxlint-disable-next-line typescript/unbound-method -- it is called with its own `this`
+  const ask = Child.prototype.ask;
+  using late = spyOn(Child.prototype, "ask");
+  const delay = async function (this: Child, request: Parameters<Child["ask"]>[0]) {
+    await write({ [`mug-${count}`]: 5 });
+    await dealtWith(task, ++count);
+    await get(url, "/products?where=key='kettle'");
+    return await ask.call(this, request);
+  };
+
+  late.mockImplementationOnce(delay);
+  expect(await get(url, "/products?order=abs(price)")).toMatchObject({
+    rows: [{ price: 5 }, { price: 30 }],
+    asOf: { offsets: { products: [2] } },
+  });
+
+  // A tail's first question only checks its order.
+  late.mockImplementationOnce(ask).mockImplementationOnce(delay);
+  const tail = await fetch(`${url}/v1/views/products/tail?order=abs(price)`);
+  let text = "";
+  for await (const piece of tail.body!.pipeThrough(new TextDecoderStream()))
+    if ((text += piece).includes("asOf")) break;
+  expect(JSON.parse(/^data: (.*asOf.*)$/m.exec(text)![1])).toMatchObject({
+    rows: [{}, {}, {}],
+    asOf: { offsets: { products: [3] } },
+  });
+}, 60_000);
 
 test("a tail sends the rows, then changes; with a condition what leaves it; with a limit each new result", async () => {
   await using rig = await Rig.start();
