@@ -159,7 +159,8 @@ export class Run {
       for (let first = true; !signal.aborted; first = false) {
         const step = await this.#next({ type: "next", id, question: first ? question : null });
         if ("done" in step) return;
-        if ("code" in step) throw new Fault(step.code, step.detail);
+        if ("code" in step)
+          throw new Fault(step.code, step.detail, { sideEffects: step.sideEffects ?? "none" });
         yield step.text;
       }
     } finally {

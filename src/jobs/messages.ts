@@ -2,7 +2,7 @@
 //
 //   node (child.ts) <-- the process's channel --> job-process.ts <-- postMessage --> task-worker.ts, one a run
 
-import { Fault, type Code } from "../errors.ts";
+import { Fault, type Code, type SideEffects } from "../errors.ts";
 import type { JobSpec, LogLine } from "./job.ts";
 import type { JobKind } from "./kinds.ts";
 import type { Permissions } from "./task.ts";
@@ -44,7 +44,7 @@ export type ToWorker =
 export type Step =
   | { readonly text: string }
   | { readonly done: true }
-  | { readonly code: Code; readonly detail: string };
+  | { readonly code: Code; readonly detail: string; readonly sideEffects?: SideEffects };
 
 export type FromWorker =
   | { readonly type: "beat" }

@@ -157,13 +157,14 @@ function leave(id: number): void {
   talk?.answers?.return?.().catch(() => undefined);
 }
 
-/** A Fault and the client's error keep their code. */
+/** A Fault and the client's error keep their code and side effects. */
 function stepOfThrown(thrown: unknown): Step {
   const { code, message = String(thrown) } = Object(thrown) as { code?: string; message?: string };
   // The message of the client's error would tell the code twice.
   const problem = thrown instanceof RivuletError ? thrown.problem : null;
+  const { sideEffects = "none" } = Object(thrown) as Partial<Fault>;
   if (code !== undefined && Object.hasOwn(codes, code))
-    return { code: code as Code, detail: problem?.detail ?? message };
+    return { code: code as Code, detail: problem?.detail ?? message, sideEffects };
   log("error", traceOf(thrown));
   return { code: "unknown_server_error", detail: message };
 }

@@ -146,7 +146,11 @@ export class Script {
       const settings = { ...this.#settings.properties, ...doorSettings };
       const viewQuery = this.#viewQueryOf(statement);
       if (viewQuery === null && needsWorker(statement)) {
-        yield* this.#inWorker(settings, turn);
+        try {
+          yield* this.#inWorker(settings, turn);
+        } catch (thrown) {
+          throw this.isAtChange ? inDoubtIfLost(thrown) : thrown;
+        }
         continue;
       }
       if (viewQuery !== null) {
@@ -372,4 +376,12 @@ function needsWorker(statement: Statement): boolean {
   if (statement.kind === "show") return /functions|connector/.test(statement.what);
   if (statement.kind === "describe") return statement.what !== "source";
   return !steeringKinds.includes(statement.kind) && !sessionKinds.includes(statement.kind);
+}
+
+/** A Worker that is lost, or fails in a way that nobody foresaw, may have written before. */
+function inDoubtIfLost(thrown: unknown): unknown {
+  if (!(thrown instanceof Fault)) return thrown;
+  if (thrown.code !== "task_unavailable" && thrown.code !== "unknown_server_error") return thrown;
+  const detail = `${thrown.message}. Look whether the statement was done before you run it again`;
+  return new Fault(thrown.code, detail, { cause: thrown, sideEffects: "unknown" });
 }
