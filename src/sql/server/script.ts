@@ -127,9 +127,21 @@ export class Script {
     try {
       yield* this.#runAll(doorSettings);
     } catch (thrown) {
-      const isHalfDone = this.#writtenAt === this.#at && thrown !== this.#parts.signal.reason;
-      throw isHalfDone && thrown instanceof Fault ? halfDone(thrown) : thrown;
+      const isFault = thrown instanceof Fault && thrown !== this.#parts.signal.reason;
+      throw isFault ? this.#ofStatement(thrown) : thrown;
     }
+  }
+
+  /** What was refused may have done nothing though its statement has: a DROP has dropped its source, a lost Worker may have written. */
+  #ofStatement(cause: Fault): Fault {
+    const { code, message, retryAfterMs, members } = cause;
+    const inDoubt = (detail: string): Fault =>
+      new Fault(code, detail, { cause, sideEffects: "unknown", retryAfterMs, members });
+    if (this.#writtenAt === this.#at)
+      return inDoubt(`The statement has taken effect, but was not finished. ${message}`);
+    if (this.isAtChange && (code === "task_unavailable" || code === "unknown_server_error"))
+      return inDoubt(`${message}. Look whether the statement was done before you run it again`);
+    return cause;
   }
 
   async *#runAll(doorSettings: Settings): AsyncGenerator<SqlEvent> {
@@ -146,11 +158,7 @@ export class Script {
       const settings = { ...this.#settings.properties, ...doorSettings };
       const viewQuery = this.#viewQueryOf(statement);
       if (viewQuery === null && needsWorker(statement)) {
-        try {
-          yield* this.#inWorker(settings, turn);
-        } catch (thrown) {
-          throw this.isAtChange ? inDoubtIfLost(thrown) : thrown;
-        }
+        yield* this.#inWorker(settings, turn);
         continue;
       }
       if (viewQuery !== null) {
@@ -354,13 +362,6 @@ export class Script {
   }
 }
 
-/** What was refused may have done nothing, but its statement has: a DROP has dropped its source by then. */
-function halfDone(cause: Fault): Fault {
-  const { code, message, retryAfterMs, members } = cause;
-  const detail = `The statement has taken effect, but was not finished. ${message}`;
-  return new Fault(code, detail, { cause, sideEffects: "unknown", retryAfterMs, members });
-}
-
 /** A node plans again one by one. Side by side only one wins each round: twelve statements took 78 Workers. */
 async function turnAt({ jobs, world }: ScriptParts): Promise<Disposable> {
   const [before, turn] = [lastTurns.get(jobs), Promise.withResolvers<void>()];
@@ -376,12 +377,4 @@ function needsWorker(statement: Statement): boolean {
   if (statement.kind === "show") return /functions|connector/.test(statement.what);
   if (statement.kind === "describe") return statement.what !== "source";
   return !steeringKinds.includes(statement.kind) && !sessionKinds.includes(statement.kind);
-}
-
-/** A Worker that is lost, or fails in a way that nobody foresaw, may have written before. */
-function inDoubtIfLost(thrown: unknown): unknown {
-  if (!(thrown instanceof Fault)) return thrown;
-  if (thrown.code !== "task_unavailable" && thrown.code !== "unknown_server_error") return thrown;
-  const detail = `${thrown.message}. Look whether the statement was done before you run it again`;
-  return new Fault(thrown.code, detail, { cause: thrown, sideEffects: "unknown" });
 }
