@@ -69,7 +69,8 @@ export class Child {
   start(setup: WorkerSetup, events: RunEvents): Run {
     const number = ++this.#lastRun;
     const send = (message: ToWorker): void => {
-      if (this.#runs.has(number)) this.#process.send({ run: number, message }, () => undefined);
+      // A process that could not be started has no channel, and tells why in its "error".
+      if (this.#runs.has(number)) this.#process.send?.({ run: number, message }, () => undefined);
     };
     const run = new Run(send, events);
     this.#runs.set(number, run);

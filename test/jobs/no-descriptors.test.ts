@@ -1,11 +1,22 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 
-test("the process of jobs begins no task without descriptors for its code", async () => {
-  const line = [process.execPath, join(import.meta.dir, "no-descriptors-child.ts")];
+function toldBy(program: string): Promise<unknown> {
+  const line = [process.execPath, join(import.meta.dir, program)];
   const run = Bun.spawn(["sh", "-c", 'ulimit -n 256; exec "$0" "$@"', ...line]);
-  expect(await new Response(run.stdout).json()).toEqual({
+  return new Response(run.stdout).json();
+}
+
+test("the process of jobs begins no task without descriptors for its code", async () => {
+  expect(await toldBy("no-descriptors-child.ts")).toEqual({
     run: 1,
     message: { type: "ended", trace: "Its process has no file descriptors left" },
+  });
+});
+
+test("a task and a pull query whose process cannot be started say why", async () => {
+  expect(await toldBy("no-descriptors-parent.ts")).toEqual({
+    trace: expect.stringContaining("EMFILE"),
+    code: "overloaded",
   });
 });

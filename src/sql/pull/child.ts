@@ -5,7 +5,7 @@
 import { Buffer } from "node:buffer";
 import { spawn, type ChildProcess } from "node:child_process";
 import { unpack } from "msgpackr";
-import { Fault } from "../../errors.ts";
+import { Fault, type Code } from "../../errors.ts";
 import { childCommand } from "../../program-files.ts";
 import { SqlError, type SqlCode } from "../errors.ts";
 import type { Answer, Question } from "./answer.ts";
@@ -51,7 +51,11 @@ export class Child {
     this.#process.on("message", (told: Reply | "ready") =>
       told === "ready" ? this.#ready.resolve() : this.#pending?.reply.resolve(told),
     );
-    this.#process.on("error", ({ message }) => this.kill(failure(message)));
+    this.#process.on("error", ({ message, code }: NodeJS.ErrnoException) =>
+      this.kill(
+        failure(message, code === "EMFILE" || code === "ENFILE" ? "overloaded" : undefined),
+      ),
+    );
     this.#process.on("close", () => this.kill(this.#whyEnded()));
   }
 
@@ -59,7 +63,7 @@ export class Child {
     return this.#isDead;
   }
 
-  /** One at a time. Throws SqlError, Fault (unknown_server_error), or what kill() was given. */
+  /** One at a time. Throws SqlError, Fault (overloaded, unknown_server_error), or what kill() was given. */
   async ask(request: Request): Promise<Answer> {
     const reply = Promise.withResolvers<Reply>();
     this.#pending = { request, reply };
@@ -92,5 +96,5 @@ export class Child {
   }
 }
 
-const failure = (why: string): Fault =>
-  new Fault("unknown_server_error", `Cannot answer the query: ${why}`);
+const failure = (why: string, code: Code = "unknown_server_error"): Fault =>
+  new Fault(code, `Cannot answer the query: ${why}`);
