@@ -16,7 +16,11 @@ export function notLeader(
   { leader, term, leaderId }: Role,
 ): Refusal {
   const found = leader ? `leader of term ${term}` : "no leader";
-  const detail = `Cannot append to ${logId}: leader of term ${expected} is wanted, this replica is ${found}`;
+  const why =
+    leader && term === expected
+      ? `its leader of term ${term} takes no write just now, as during a handover`
+      : `leader of term ${expected} is wanted, this replica is ${found}`;
+  const detail = `Cannot append to ${logId}: ${why}`;
   return refuse("not_leader_or_follower", detail, leader ? {} : { members: { leader: leaderId } });
 }
 
