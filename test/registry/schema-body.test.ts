@@ -135,6 +135,24 @@ test("SQL makes no TOPIC-value whose ids would hide those of the subject that th
   expect(await rows("SELECT f FROM paid")).toEqual([[0], [6], [7]]);
 }, 60_000);
 
+test("DELETE TOPIC spares the subject of which TOPIC-value is an alias", async () => {
+  await using broker = await startBroker();
+  const ask = registryAt(`${broker.url}/compat/registry`);
+  await ask("POST /subjects/shared/versions", { schema: record("R", "long") });
+  await ask("PUT /config/paid-value", { alias: "shared" });
+  const client = connect(broker.url);
+  await client.admin.createTopic("sent", { configs: { "value.schema.subject": "shared" } });
+  const { rows, post } = sqlAt(broker.url);
+  await rows(
+    "CREATE STREAM paid (k STRING KEY) WITH (kafka_topic='paid', format='AVRO', partitions=1)",
+  );
+  expect((await ask("GET /subjects")).text).toBe('["paid-key","shared"]');
+  const answer = await (await post({ sql: "DROP STREAM paid DELETE TOPIC" })).text();
+  await client.send("sent", { value: { f: 0 } });
+  expect((await ask("GET /subjects")).text).toBe('["shared"]');
+  expect(answer).toContain("The subject paid-value was not deleted: it is an alias of shared");
+}, 60_000);
+
 test.each(["RecordNameStrategy", "TopicRecordNameStrategy"])(
   "a sink with %s is not misled by its topic's subject in another context",
   async (strategy) => {

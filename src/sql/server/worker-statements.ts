@@ -187,15 +187,25 @@ class Runner {
     await client.admin.deleteTopic(topic, { signal }).catch(unless("unknown_topic_or_partition"));
     const sentences: string[] = [];
     for (const subject of [subjectOf(topic, "KEY"), subjectOf(topic, "VALUE")]) {
-      const path = `/compat/registry${subjectPath(subject)}`;
-      const answer = await client.fetch(path, { method: "DELETE", signal });
-      const body = (await answer.json().catch(() => null)) as { message?: string } | null;
-      if (!answer.ok && answer.status !== 404)
-        sentences.push(
-          `The subject ${subject} was not deleted: ${body?.message ?? answer.statusText}`,
-        );
+      const why = await this.#deleteSubject(subject);
+      if (why !== null) sentences.push(`The subject ${subject} was not deleted: ${why}`);
     }
     return sentences;
+  }
+
+  /** Resolves with why it stays; null: it is gone. */
+  async #deleteSubject(subject: string): Promise<string | null> {
+    const { client, signal } = this.#context;
+    const ask = async (method: "GET" | "DELETE", path: string) => {
+      const answer = await client.fetch(`/compat/registry${path}`, { method, signal });
+      const body = (await answer.json().catch(() => null)) as Record<string, string> | null;
+      const isRefused = !answer.ok && answer.status !== 404;
+      return { alias: body?.alias, why: isRefused ? (body?.message ?? answer.statusText) : null };
+    };
+    // The registry would delete what an alias stands for, by which other topics are written.
+    const { alias, why } = await ask("GET", `/config/${encodeURIComponent(subject)}`);
+    if (alias) return `it is an alias of ${alias}`;
+    return why ?? (await ask("DELETE", subjectPath(subject))).why;
   }
 
   async #unplanned(statement: Statement): Promise<Outcome> {
