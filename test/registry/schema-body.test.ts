@@ -106,6 +106,18 @@ test("a sink and SQL read an id in the context of the subject that their topic n
   expect(await rows("SELECT f FROM paid")).toEqual([[7]]);
 }, 60_000);
 
+test("a deleted TOPIC-value hides no id of the subject that its topic names", async () => {
+  await using broker = await twoContexts();
+  const ask = registryAt(`${broker.url}/compat/registry`);
+  const configs = { "value.schema.subject": ":.eu:orders" };
+  await connect(broker.url).admin.createTopic("us", { configs });
+  const read = async () => (await (await avroAt(broker)).decode("us", zero)).value;
+  await ask("DELETE /subjects/us-value");
+  expect(await read()).toEqual({ f: 0 });
+  await ask("DELETE /subjects/:.eu:orders");
+  expect(await read()).toEqual({ f: "" });
+}, 60_000);
+
 test("SQL makes no TOPIC-value whose ids would hide those of the subject that the topic names", async () => {
   await using broker = await startBroker();
   const ask = registryAt(`${broker.url}/compat/registry`);

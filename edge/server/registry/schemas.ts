@@ -108,8 +108,10 @@ function named(call: RegistryCall, state: RegistryState): readonly Version[] {
       : versionsWithGuid(state, guid.toLowerCase(), subject);
   const asked = qualify(call.query.get("subject") ?? "", call.context);
   const subjects = [asked, ...configuredFor(call, asked)].map((one) => resolveAlias(state, one));
-  const owner = subjects.find((subject) => near(subject).some((one) => one.subject === subject));
-  return near(owner ?? subjects[0]);
+  const own = subjects.flatMap((subject) => near(subject).filter((one) => one.subject === subject));
+  // A deleted one may be that of a former topic of this name.
+  const owner = own.find(({ deleted }) => !deleted) ?? own.at(0);
+  return near(owner?.subject ?? subjects[0]);
 }
 
 /** Readers ask by TOPIC-key or TOPIC-value, also where that topic's config names another subject to write by. */
