@@ -37,7 +37,7 @@ export async function listAcls(call: Invocation): Promise<number> {
 
 /** A --deny that can match nothing would protect nothing. A subject counts as a topic, with its context, and Protobuf's imports are paths. */
 function checkTopicPattern(pattern: string): void {
-  const name = pattern.replace(/^:\.[\w.-]+:/, "").replaceAll("/", "x");
+  const name = pattern.replace(/^:\.[\w.-]+:/, "").replaceAll(/\/(?=.*(?:\.proto|\*)$)/g, "x");
   if (topicNameFault(name.replace(/\*$/, "x")) === null) return;
   throw new WrongUsage(
     `No topic can match "${pattern}". --topic takes a name, a prefix with * at its end, or *; repeat it for several`,
