@@ -188,6 +188,29 @@ function foreignTests({ kind, connection, query }: Target): void {
     },
   );
 
+  if (kind === "postgres") {
+    test.each([
+      ["timetz", { type: "int32" }, 100_000],
+      ["date[]", { type: "array", items: { type: "int32" } }, [120_530]],
+      ["time[]", { type: "array", items: { type: "int32" } }, [100_000]],
+      ["timetz[]", { type: "array", items: { type: "int32" } }, [100_000]],
+      ["timestamp[]", { type: "array", items: { type: "int32" } }, [120_530]],
+      ["timestamptz[]", { type: "array", items: { type: "int32" } }, [120_530]],
+    ] as const)("foreign values: a bare number is refused by %s", async (column, schema, v) => {
+      const table = `bare_${column.replace("[]", "s")}`;
+      await query(`CREATE TABLE ${table} (v ${column})`);
+      expect(await failureOf(write(table, schema, v))).toContain("would misread");
+    });
+
+    test("foreign values: a list without a schema fills a column of arrays", async () => {
+      await query("CREATE TABLE lists (t text[], n int[], e boolean[], j jsonb)");
+      const t = ["a,b", '"', null, "NULL", "\\"];
+      const value = { t, n: [1, 2], e: [], j: [1] };
+      await writeSink(sqlSink, connection, [{ topic: "lists", value }]);
+      expect(await query("SELECT * FROM lists")).toEqual([value]);
+    });
+  }
+
   test("foreign values: a duration keeps its length in a column of times", async () => {
     await query("CREATE TABLE laps (v time)");
     await write("laps", { type: "int64", name: "io.debezium.time.MicroDuration" }, 1_000_000);

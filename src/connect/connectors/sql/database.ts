@@ -15,6 +15,10 @@ export interface Column {
   readonly isText?: boolean;
   /** Of PostgreSQL's intervals, which take a bare number for seconds. */
   readonly isInterval?: boolean;
+  /** Of PostgreSQL's timetz and its arrays of dates and times, which are read as texts. They take 100000 for ten o'clock. */
+  readonly holdsTimes?: boolean;
+  /** Of PostgreSQL's arrays whose items JSON has as they are, which take a list also without a schema. */
+  readonly takesList?: boolean;
   /** Of PostgreSQL's json and jsonb, which would take the empty array {} for an object. */
   readonly isJson?: boolean;
   /** Behind the placeholder of plain numbers, which PostgreSQL's money would read by lc_monetary: 1.50 as 150 in German. */

@@ -64,6 +64,10 @@ const types: Readonly<Record<number, Reading>> = {
 const [bitOid, numericOid] = [1560, 1700];
 /** interval and interval[] */
 const intervalOids = new Set([1186, 1187]);
+/** timetz, and the arrays of timestamp, date, time, timestamptz and timetz */
+const timeOids = new Set([1266, 1115, 1182, 1183, 1185, 1270]);
+/** The arrays of bool, int2, int4, text, char, varchar, int8, float4, float8 and uuid. Bytes and decimals may come as base64. */
+const listOids = new Set([1000, 1005, 1007, 1009, 1014, 1015, 1016, 1021, 1022, 2951]);
 const jsonOids = new Set([114, 3802]);
 const numberCasts: Readonly<Record<number, string>> = {
   790: "::numeric::money",
@@ -131,6 +135,8 @@ function databaseOf(
           fields.map((field) => ({
             name: field.name,
             isInterval: intervalOids.has(field.dataTypeID),
+            holdsTimes: timeOids.has(field.dataTypeID),
+            takesList: listOids.has(field.dataTypeID),
             isJson: jsonOids.has(field.dataTypeID),
             numberCast: numberCasts[field.dataTypeID],
             bits: field.dataTypeID === bitOid ? field.dataTypeModifier : undefined,

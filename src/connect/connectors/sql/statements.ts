@@ -29,6 +29,7 @@ interface Run {
 const cellsMax = 30_000;
 const bytesMax = 1_048_576;
 
+const texts: Schema = { type: "array", items: { type: "string" } };
 const numberText = /^\s*[-+]?(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?\s*$/i;
 /** One, or an array as cells.ts writes it. */
 const plainNumbers = /^(-?\d+(\.\d+)?|\{(("-?\d+(\.\d+)?"|NULL)[,}])+)$/;
@@ -83,9 +84,14 @@ function refuseMisread(
   { name, schema, value }: Member,
   { isCaptured }: Change,
 ): void {
-  const { schema: column, isInterval, bits } = columnOf(table, name)!;
+  const { schema: column, isInterval, holdsTimes, bits } = columnOf(table, name)!;
   const kind = column && (meaningOf(column)?.kind ?? column.type);
-  const isTime = isInterval === true || kind === "date" || kind === "time" || kind === "timestamp";
+  const isTime =
+    isInterval === true ||
+    holdsTimes === true ||
+    kind === "date" ||
+    kind === "time" ||
+    kind === "timestamp";
   if (!isTime && kind !== "bytes" && !bits) return;
   // Protobuf keeps a schema, but not the names of its types.
   if (schema && meaningOf(asClock(schema.items ?? schema))) return;
@@ -116,8 +122,9 @@ function refuseUnfitKey({ roundsFractions }: Dialect, table: Table, key: readonl
 }
 
 function checkedCell(dialect: Dialect, table: Table, { name, schema, value }: Member): Cell {
-  const { schema: column, isInterval, isJson, isText, bits } = columnOf(table, name)!;
+  const { schema: column, isInterval, isJson, isText, takesList, bits } = columnOf(table, name)!;
   if (isJson && schema?.items) return cellOf({ ...dialect, hasArrays: false }, schema, value);
+  if (takesList && schema === undefined && isFlatList(value)) return cellOf(dialect, texts, value);
   // MySQL compares a FLOAT as a double, so 0.1 would not find its row.
   if (column?.type === "float32" && typeof value === "number" && Math.fround(value) !== 0)
     return Number.isFinite(Math.fround(value)) ? Math.fround(value) : value;
@@ -142,6 +149,9 @@ function checkedCell(dialect: Dialect, table: Table, { name, schema, value }: Me
     );
   return cell;
 }
+
+const isFlatList = (value: unknown): boolean =>
+  Array.isArray(value) && value.every((item) => item === null || typeof item !== "object");
 
 /** What a column of plain numbers would round without a word; null: nothing. */
 function lossOf({ roundsFractions }: Dialect, { type }: Schema, cell: Cell): string | null {
