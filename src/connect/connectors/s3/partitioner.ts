@@ -74,16 +74,22 @@ export function timeOf(record: SinkRecord, config: S3Settings, now: number): num
 }
 
 function msOf({ schema, value }: Typed): number {
-  // Without an offset, Date.parse would take the zone of whichever node runs the task.
-  if (typeof value === "string")
-    return /^\d{4}-\d\d-\d\d/.test(value)
-      ? Date.parse(/:[\d.]+$/.test(value) && !/[+-]\d\d:\d\d$/.test(value) ? `${value}Z` : value)
-      : NaN;
-  if (value === null) return NaN;
+  if (typeof value === "string") return msOfText(value);
+  // Number() would make 1970 of true and of a list.
+  if (typeof value !== "number" && typeof value !== "bigint" && !(value instanceof Date))
+    return NaN;
   const meaning = schema && meaningOf(schema);
   if (meaning?.kind === "date") return Number(value) * dayMs;
   if (meaning?.kind === "timestamp") return Math.floor(Number(value) / 10 ** (meaning.digits - 3));
   return instantOf(schema, value) ?? Number(value);
+}
+
+function msOfText(given: string): number {
+  if (!/^\d{4}-\d\d-\d\d/.test(given)) return NaN;
+  // ISO 8601 allows a decimal comma and an offset without minutes, which Date.parse does not.
+  const text = given.replace(/(?<=:\d\d),(?=\d)/, ".").replace(/:[\d.]+[+-]\d\d$/, "$&:00");
+  // Without an offset, Date.parse would take the zone of whichever node runs the task.
+  return Date.parse(/:[\d.]+$/.test(text) && !/[+-]\d\d:\d\d$/.test(text) ? `${text}Z` : text);
 }
 
 /** Escaped as Hive does, so that a value cannot name another folder. */
