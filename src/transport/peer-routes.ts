@@ -165,6 +165,9 @@ export class PeerRoutes {
       return octets(Buffer.from(authority));
     if (method !== "POST" || !path.startsWith("/peer/v1/"))
       return problem(refuse("not_found", `There is no ${method} ${path} on a peer port`));
+    // On loopback no secret is needed, and one hello can stop the node. A browser names an origin with every POST, a node never.
+    if (request.headers["origin"] !== undefined)
+      return problem(refuse("origin_not_allowed", "A peer port takes no request of a web page"));
     const [route = "", name = "", ...more] = path.slice("/peer/v1/".length).split("/");
     const lane = lanes.find((lane) => lane === name);
     if (route === "hello" && name === "") return this.#hello(request);
