@@ -15,6 +15,7 @@ import { appendCommand, fillUpToState, makeSoleVoter, standAside } from "./sole-
 import type { SavedStateOf } from "./sole-survivor.ts";
 import { granted } from "../errors.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
+import type { ClusterState } from "./cluster-state.ts";
 import { logIdOf, placesIn, type LogPlace } from "./initial-members.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
 import { metadataIn } from "./older-metadata.ts";
@@ -108,7 +109,7 @@ export async function obeyOrder(
 
 /** Resolves when the metadata here tells what became of every replica. Rejects with Fault where the controller refuses. */
 export async function endOrder(order: RecoveryOrder, controller: Controller): Promise<void> {
-  const { othersStay, stay, aside = 0, used = 0 } = order;
+  const { othersStay, stay, survivors, aside = 0, used = 0 } = order;
   if (othersStay === true) {
     if (!isForMetadataAlone(order)) return;
     controller.cutLog();
@@ -116,8 +117,22 @@ export async function endOrder(order: RecoveryOrder, controller: Controller): Pr
   }
   if (stay === null) return await replaced(controller, aside);
   const replace = (place: LogPlace) => replaceBeside(controller, place, stay[logIdOf(place)]);
-  await inPages(placesIn(controller.state), replace);
-  await replaceOthersMetadata(controller, used, order.survivors);
+  const places = placesIn(controller.state).filter(
+    (place) => logIdOf(place) in stay || !liesOn(survivors, controller.state, place),
+  );
+  await inPages(places, replace);
+  await replaceOthersMetadata(controller, used, survivors);
+}
+
+/** Survivors tell of all their copies. So a partition that lies on them alone and is not in the order has no past: it was made
+ *  since an earlier try of the second half. With all its replicas replaced it would never have a leader. */
+function liesOn(
+  survivors: RecoveryOrder["survivors"],
+  state: ClusterState,
+  { topicId, partition }: LogPlace,
+): boolean {
+  const replicas = withLeaving(state.topicById(topicId), partition);
+  return replicas.every(({ nodeId }) => survivors?.includes(nodeId) === true);
 }
 
 /** Those that are no `survivors` stay quarantined until they have joined anew: so new partitions do not count on their votes

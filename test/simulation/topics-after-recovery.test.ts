@@ -48,6 +48,19 @@ test("so does a topic that is made before the recovery has ended", () => {
   expect(factorOf("fresh")).toBe(1);
 }, 60_000);
 
+test("also where a restart makes the node do that end again", () => {
+  using site = new Site(1);
+  using unfinished = spyOn(SurvivingNode.prototype, "end").mockResolvedValue();
+  const { broker, node, writeTo, check } = recovered(site);
+  site.await(broker().topics.create({ name: "fresh" }));
+  unfinished.mockRestore();
+  node(1).kill();
+  node(1).start();
+  site.run(20_000);
+  expect(writeTo("fresh")).toMatchObject({ offset: 0 });
+  check();
+}, 60_000);
+
 test("and one that is made when only one of the lost nodes was removed", () => {
   using site = new Site(1);
   const { broker, writeTo } = recovered(site);
