@@ -76,8 +76,10 @@ export class PartitionCopy {
   async save(before: SavedPartition | undefined): Promise<SavedPartition> {
     const { stable, end } = this.#cut;
     const { differs, sample } = await this.#compare(before?.sample ?? null, stable);
-    const isSameLog = before !== undefined && !differs && !(await this.#endsInJump(before));
-    const base = isSameLog && this.#continues(before) ? before : null;
+    const mayGoOn = before !== undefined && !differs && this.#continues(before);
+    const isSameLog =
+      mayGoOn && !(await this.#endsInJump(before)) && !(await this.#hasMore(before));
+    const base = isSameLog ? before : null;
     const from = Math.max(base?.stable ?? 0, this.#start);
     const older = base?.objects.filter(({ nextOffset }) => nextOffset > this.#start) ?? [];
     const objects = [
@@ -122,6 +124,15 @@ export class PartitionCopy {
     // Compaction may have removed the jump's empty batch.
     const holeEnd = (recordCountAt(batches, 0) === 0 ? nextOffsetAt : baseOffsetAt)(batches, 0);
     return isJump(holeEnd - stable);
+  }
+
+  /** A record lies behind the last one that was saved, where only aborted ones and markers were. */
+  async #hasMore({ objects, stable }: SavedPartition): Promise<boolean> {
+    const from = Math.max(objects.at(-1)?.nextOffset ?? 0, this.#start);
+    if (from >= stable) return false;
+    // The sample is the first record from the last offset on, if there is one.
+    const { sample } = await this.#compare(null, from + 1);
+    return sample !== null && sample.offset >= from && sample.offset < stable;
   }
 
   /** Not a log that has lost its end or has got its beginning back, nor one that compaction has made much smaller than its objects. */

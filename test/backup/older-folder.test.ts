@@ -97,3 +97,23 @@ test.each([
   });
   expect(restored).toEqual([...kept, ...added].map((text, offset) => `${offset} ${text}`));
 });
+
+test.each([
+  ["behind the last saved one", ["a=1"]],
+  ["in a log of which none was saved", []],
+])("records that took the place of aborted ones are saved, %s", async (_, kept) => {
+  const added = ["b=2", "c=3", "d=4"];
+  const restored = await restoredAfter({
+    async copied(site) {
+      for (const text of kept) await site.write("orders", [text]);
+    },
+    async undone(site) {
+      const end = await site.begin("orders", "never=1");
+      await end("abort");
+    },
+    async since(site) {
+      for (const text of added) await site.write("orders", [text]);
+    },
+  });
+  expect(restored).toEqual([...kept, ...added].map((text, offset) => `${offset} ${text}`));
+});
