@@ -78,7 +78,7 @@ export function nameOfCluster({ clusterId, recovery = 0 }: Identity): string {
 /** The recovery number in a name of this cluster; null: it is another cluster's. */
 export function recoveryIn(name: string, { clusterId }: Identity): number | null {
   const [id, recovery = "0"] = name.split("+");
-  return id === clusterId ? Number(recovery) : null;
+  return id === clusterId && /^\d+$/.test(recovery) ? Number(recovery) : null;
 }
 
 /** The identity of a node before anybody has met it. */

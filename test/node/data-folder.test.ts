@@ -12,6 +12,7 @@ import {
   formatVersion,
   isMember,
   newcomer,
+  recoveryIn,
   openIdentity,
 } from "../../src/node/data-folder.ts";
 
@@ -97,4 +98,10 @@ test("confirmCluster() refuses a journal of another cluster", () => {
   const identity = { ...newcomer, clusterId: "cluster-1" };
   const { message } = fault(() => confirmCluster(dir, identity, "cluster-2"));
   expect(message).toContain("belongs to cluster cluster-1, its journal to cluster-2");
+});
+
+test("a name whose recovery is no number is not this cluster's", () => {
+  const identity = { ...newcomer, clusterId: "ID" };
+  const names = ["ID", "ID+7", "other+7", "ID+x", "ID+Infinity"];
+  expect(names.map((name) => recoveryIn(name, identity))).toEqual([0, 7, null, null, null]);
 });
