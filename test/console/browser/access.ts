@@ -164,6 +164,27 @@ test.each([
   expect(await shop.status(token, read)).toBe(403);
 });
 
+test("access: no ACL is added for a name that no topic can match", async () => {
+  await using shop = await startShop();
+  await using admin = await visit(shop, "access/acls?do=add");
+  await logIn(admin, shop.admin);
+  const isOffered = () => admin.page.getByRole("button", { name: "Add ACL" }).isEnabled();
+  for (const Name of ["*.pii", "orders, refunds", "shop.*.pii", "**"]) {
+    await admin.enter({ User: "shop", Permission: "deny", Name });
+    await admin.sees(".effect", `No topic can match "${Name}"`);
+    expect(await isOffered()).toBe(false);
+  }
+  for (const fields of [
+    { Resource: "topic", Name: ":.eu:*" },
+    { Resource: "topic", Name: "shop/order.proto" },
+    { Resource: "group", Name: "night shift" },
+  ]) {
+    await admin.enter(fields);
+    await admin.sees(".effect", "is denied");
+    expect(await isOffered()).toBe(true);
+  }
+});
+
 test("access: a phone shows that a key has expired", async () => {
   await using shop = await startShop();
   await shop.send(shop.admin, "POST /v1/api-keys", { principal: "User:gone", ttlMs: 1 });

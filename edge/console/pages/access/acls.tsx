@@ -89,6 +89,12 @@ function patternOf(name: string): Partial<Acl> {
   return name.endsWith("*") ? { name: name.slice(0, -1), patternType: "prefixed" } : { name };
 }
 
+/** A denial that can match nothing would protect nothing. As in `rivulet acl add`, a subject counts as a topic, with its context or path. */
+function faultOf(topic: string): string | null {
+  if (/^(:\.[\w.-]+:)?[\w./-]*\*?$/.test(topic)) return null;
+  return `No topic can match "${topic}". Give one name, a prefix with * at its end, or *.`;
+}
+
 function AddAcl() {
   const [{ user, ...fields }, bind] = useFields({
     user: "",
@@ -108,14 +114,16 @@ function AddAcl() {
     principal: `User:${userName(user.trim())}`,
     operation: possible.includes(fields.operation) ? fields.operation : possible[0],
   };
-  const isComplete = user.trim() !== "" && acl.name !== "";
+  const fault = fields.resourceType === "topic" ? faultOf(fields.name.trim()) : null;
+  const isComplete = user.trim() !== "" && acl.name !== "" && fault === null;
   return (
     <ActionDialog
       title="Add ACL"
       effect={
         isComplete
           ? aclText(acl)
-          : "The user * is everybody who is logged in; ANONYMOUS is anybody else. A denial for * holds for both."
+          : (fault ??
+            "The user * is everybody who is logged in; ANONYMOUS is anybody else. A denial for * holds for both.")
       }
       request={isComplete ? { method: "POST", path: v1(["acls"]), body: { acls: [acl] } } : null}
       done={changed("The ACL is added.")}
