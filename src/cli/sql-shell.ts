@@ -52,8 +52,10 @@ export async function runShell(
     if (word === "exit" || word === "quit") return;
     if (signal.aborted) pending = "";
     else if (word === "help") terminal.say(help);
-    else if (pending !== "" || line.trim() !== "") pending += `${line}\n`;
-    if (!isWhole(pending)) continue;
+    else pending += `${line}\n`;
+    const end = lastCodeOf(pending);
+    if (end === undefined) pending = "";
+    if (end !== ";") continue;
     try {
       await run(pending, signal);
       if (/\b(?:create|drop|alter)\b/i.test(pending)) names = await namesOf(session);
@@ -68,9 +70,9 @@ export async function runShell(
 /** A closed comment; or, captured, an open one, text in quotes, or any other character. */
 const piece = /--[^\r\n]*|\/\*.*?\*\/|(\/\*.*|'[^']*'?|"[^"]*"?|`[^`]*`?|\S)/gs;
 
-/** It ends with a semicolon that is in no string or comment. The lexer cannot tell: it stops at the first mistake. */
-function isWhole(text: string): boolean {
-  return [...text.matchAll(piece)].findLast(([, code]) => code)?.[0] === ";";
+/** The last piece that is no closed comment: a semicolon ends a statement. The lexer cannot tell: it stops at the first mistake. */
+function lastCodeOf(text: string): string | undefined {
+  return [...text.matchAll(piece)].findLast(([, code]) => code)?.[0];
 }
 
 /** As readline wants them: the words that the last one may become, in its case, and that word. */

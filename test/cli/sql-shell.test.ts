@@ -63,3 +63,11 @@ test.each([
   const lines = await screenAfter(`${text}\rexit\r`);
   expect(lines.slice(text.split("\r").length)).toEqual(["ran", "sql> exit"]);
 });
+
+test.each(["-- that's all", "/* that is\rall */"])(
+  "a comment by itself begins no statement: %j",
+  async (text) => {
+    const lines = await screenAfter(`${text}\rexit\r;\rexit\r`);
+    expect(lines.slice(text.split("\r").length)).toEqual(["sql> exit"]);
+  },
+);
