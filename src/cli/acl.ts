@@ -1,6 +1,6 @@
 // rivulet acl: add, remove, list.
 
-import { topicNameFault } from "../legal-topic-name.ts";
+import { canMatchTopic } from "../../edge/contract/topic-pattern.ts";
 import type { Options } from "../options/table.ts";
 import { plural } from "../plural.ts";
 import { clusterName, type Acl } from "../security/acls.ts";
@@ -35,10 +35,8 @@ export async function listAcls(call: Invocation): Promise<number> {
   return 0;
 }
 
-/** A --deny that can match nothing would protect nothing. A subject counts as a topic, with its context, and Protobuf's imports are paths. */
 function checkTopicPattern(pattern: string): void {
-  const name = pattern.replace(/^:\.[\w.-]+:/, "").replaceAll(/\/(?=.*(?:\.proto|\*)$)/g, "x");
-  if (topicNameFault(name.replace(/\*$/, "x")) === null) return;
+  if (canMatchTopic(pattern)) return;
   throw new WrongUsage(
     `No topic can match "${pattern}". --topic takes a name, a prefix with * at its end, or *; repeat it for several`,
   );

@@ -1,5 +1,6 @@
 // ACLs: each is said in one sentence before it is added or removed.
 
+import { canMatchTopic } from "../../../contract/topic-pattern.ts";
 import { AccessList, changed, useFields } from "../../parts/access-list.tsx";
 import { ActionDialog } from "../../parts/action-dialog.tsx";
 import { Field } from "../../parts/form.tsx";
@@ -89,9 +90,8 @@ function patternOf(name: string): Partial<Acl> {
   return name.endsWith("*") ? { name: name.slice(0, -1), patternType: "prefixed" } : { name };
 }
 
-/** A denial that can match nothing would protect nothing. As in `rivulet acl add`, a subject counts as a topic, with its context or path. */
 function faultOf(topic: string): string | null {
-  if (/^(:\.[\w.-]+:)?[\w./-]*\*?$/.test(topic)) return null;
+  if (topic === "" || canMatchTopic(topic)) return null;
   return `No topic can match "${topic}". Give one name, a prefix with * at its end, or *.`;
 }
 
