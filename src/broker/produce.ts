@@ -384,6 +384,6 @@ export function ownRecords(name: string): Refusal {
 }
 
 function timedOut(timeoutMs: number): Refusal {
-  const detail = `The append was not acknowledged within ${timeoutMs} ms; it may still be written`;
+  const detail = `The append was not acknowledged within ${Math.round(timeoutMs)} ms; it may still be written`;
   return refuse("request_timed_out", detail, { sideEffects: "unknown" });
 }

@@ -96,7 +96,7 @@ export class ReadBarriers {
     this.#asking.delete(barrier);
     for (const { barriers } of this.#asked) barriers.delete(barrier);
     this.#dropUnwanted();
-    const detail = `Cannot read ${this.#logId}: no leader confirmed within ${timeoutMs} ms what is committed`;
+    const detail = `Cannot read ${this.#logId}: no leader confirmed within ${Math.round(timeoutMs)} ms what is committed`;
     settle(barrier, refuse("request_timed_out", detail));
   }
 

@@ -43,6 +43,17 @@ describe("readBarrier()", () => {
       expect(await cluster.until(cluster.on(id).replica.readBarrier(1_000))).toEqual({ ok: true });
   });
 
+  test("that times out tells whole milliseconds", async () => {
+    const cluster = await three();
+    const { nodeId } = await cluster.leader();
+    cluster.network.isolate(nodeId);
+    expect(await cluster.world.until(cluster.on(nodeId).replica.readBarrier(499.99))).toMatchObject(
+      {
+        detail: expect.stringContaining("within 500 ms"),
+      },
+    );
+  });
+
   test("on a leader that was replaced does not resolve until it follows the new one", async () => {
     const cluster = await three();
     const first = await cluster.leader();
