@@ -271,3 +271,7 @@ export function granted<T extends object | null>(outcome: T): Exclude<T, Refusal
 export function faultOf({ code, detail, sideEffects, retryAfterMs }: Refusal): Fault {
   return new Fault(code, detail, { sideEffects, retryAfterMs });
 }
+
+/** Whether this name of a system's error says that the process, or the machine, has no file descriptor left. */
+export const isOutOfDescriptors = (errno: unknown): boolean =>
+  errno === "EMFILE" || errno === "ENFILE";

@@ -5,7 +5,7 @@
 
 import { closeSync, openSync } from "node:fs";
 import { devNull } from "node:os";
-import { Fault, stoppingFault } from "./errors.ts";
+import { Fault, isOutOfDescriptors, stoppingFault } from "./errors.ts";
 import { sleep, type World } from "./world.ts";
 
 /** Several modules are read at once. */
@@ -57,7 +57,7 @@ export function lacksDescriptors(): boolean {
     return false;
   } catch (error) {
     const { code } = error as { readonly code?: unknown };
-    return code === "EMFILE" || code === "ENFILE";
+    return isOutOfDescriptors(code);
   } finally {
     for (const fd of taken) closeSync(fd);
   }

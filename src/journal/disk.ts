@@ -10,7 +10,7 @@
 // is next (wal.ts), sealed data (segments.ts).
 
 import type { Slice } from "../bytes/slab.ts";
-import { Fault, messageOf, type SideEffects } from "../errors.ts";
+import { Fault, isOutOfDescriptors, messageOf, type SideEffects } from "../errors.ts";
 
 /** Bytes of an append: private ones, or a slice that the disk reads where it lies. Borrowed until the append settles. */
 export type Piece = Uint8Array | Slice;
@@ -74,7 +74,7 @@ export function errnoOf(error: unknown): string | null {
 export function storageFault(action: string, cause: unknown, sideEffects?: SideEffects): Fault {
   const isFull = errnoOf(cause) === "ENOSPC" || errnoOf(cause) === "EDQUOT";
   const detail = `Cannot ${action}: ${messageOf(cause)}`;
-  const lacksDescriptors = errnoOf(cause) === "EMFILE" || errnoOf(cause) === "ENFILE";
+  const lacksDescriptors = isOutOfDescriptors(errnoOf(cause));
   const more = { cause, sideEffects, members: lacksDescriptors ? { lacksDescriptors } : {} };
   return new Fault(isFull ? "storage_full" : "storage_failed", detail, more);
 }

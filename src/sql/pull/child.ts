@@ -5,7 +5,7 @@
 import { Buffer } from "node:buffer";
 import { spawn, type ChildProcess } from "node:child_process";
 import { unpack } from "msgpackr";
-import { Fault, type Code } from "../../errors.ts";
+import { Fault, isOutOfDescriptors, type Code } from "../../errors.ts";
 import { childCommand } from "../../program-files.ts";
 import { SqlError, type SqlCode } from "../errors.ts";
 import type { Answer, Question } from "./answer.ts";
@@ -52,9 +52,7 @@ export class Child {
       told === "ready" ? this.#ready.resolve() : this.#pending?.reply.resolve(told),
     );
     this.#process.on("error", ({ message, code }: NodeJS.ErrnoException) =>
-      this.kill(
-        failure(message, code === "EMFILE" || code === "ENFILE" ? "overloaded" : undefined),
-      ),
+      this.kill(failure(message, isOutOfDescriptors(code) ? "overloaded" : undefined)),
     );
     this.#process.on("close", () => this.kill(this.#whyEnded()));
   }
