@@ -240,10 +240,18 @@ export function fetchMessageOf(thrown: unknown): string {
 }
 
 let report: ((thrown: unknown) => void) | null = null;
+const reported = new WeakSet<Error>();
 
-/** Who hears, in this process, of each thrown value that refusalOf() hides from a caller. */
+/** Who hears, in this process, of each Bug, and of each thrown value that refusalOf() hides from a caller. */
 export function reportUnexpected(to: typeof report): void {
   report = to;
+}
+
+/** An error is told once, however many catch it. */
+export function tellUnexpected(thrown: unknown): void {
+  if (report === null || reported.has(thrown as Error)) return;
+  if (thrown instanceof Error) reported.add(thrown);
+  report(thrown);
 }
 
 /** False in tests and simulations: what is caught there to keep a node alive would go unnoticed. */
@@ -256,7 +264,7 @@ export function refusalOf(thrown: unknown): Refusal {
     const wait = retryAfterMs !== undefined && { retryAfterMs };
     return { ok: false, code, detail: message, sideEffects, members, ...wait };
   }
-  report?.(thrown);
+  tellUnexpected(thrown);
   const detail = "An unexpected error was logged by the node";
   return { ok: false, code: "unknown_server_error", detail, sideEffects: "unknown" };
 }
