@@ -10,7 +10,7 @@ import type { Call } from "./api.ts";
 import { controllerErrorCode, errorCodes } from "./errors.ts";
 import { markRepeated } from "./request-lists.ts";
 
-export const resourceType = { topic: 2, broker: 4, group: 32 } as const;
+export const resourceType = { topic: 2, broker: 4, brokerLogger: 8, group: 32 } as const;
 
 /** Where a value comes from: a topic's or group's own, a setting of the node, or nobody. */
 export const configSource = { topic: 1, broker: 4, default: 5, group: 8 } as const;
@@ -143,8 +143,7 @@ export async function alterTopicConfigs(
   if (type !== resourceType.topic) {
     if (type === resourceType.broker && !call.may("alter_configs", theCluster))
       return { errorCode: errorCodes.clusterAuthorizationFailed };
-    const errorMessage = alteredElsewhere[type] ?? `Resources of type ${type} have no configs here`;
-    return { errorCode: errorCodes.invalidRequest, errorMessage };
+    return { errorCode: errorCodes.invalidRequest, errorMessage: whyNoConfigs(type) };
   }
   if (!call.may("alter_configs", { type: "topic", name }))
     return { errorCode: errorCodes.topicAuthorizationFailed };
@@ -154,8 +153,14 @@ export async function alterTopicConfigs(
   return { errorCode: controllerErrorCode(changed), errorMessage: changed.detail };
 }
 
-const alteredElsewhere: Partial<Record<number, string>> = {
+/** For a request that cannot describe or alter resources of this type. */
+export const whyNoConfigs = (type: number): string =>
+  setElsewhere[type] ?? `Resources of type ${type} have no configs here`;
+
+const setElsewhere: Partial<Record<number, string>> = {
   [resourceType.broker]:
     "Settings of a node are given at its start: rivulet start --config NAME=VALUE",
+  [resourceType.brokerLogger]:
+    "A node has one log, whose level is given at its start: rivulet start --log-level LEVEL",
   [resourceType.group]: "Configs of a group are changed by IncrementalAlterConfigs",
 };

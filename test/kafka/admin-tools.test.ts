@@ -20,6 +20,14 @@ test("kafka-reassign-partitions --verify may clear a node's throttles, and nobod
   expect(await alter(clear, set)).toMatchObject({ responses: [{ errorCode: 42 }] });
 }, 30_000);
 
+test("who asks for a node's loggers is told of --log-level", async () => {
+  await using broker = await startBroker();
+  await using client = await WireClient.connect(broker.kafka);
+  const body = { resources: [{ resourceType: 8, resourceName: "1", configs: [] }] };
+  for (const name of ["DescribeConfigs", "IncrementalAlterConfigs"])
+    expect(JSON.stringify(await client.ask({ name, version: 1, body }))).toContain("--log-level");
+}, 30_000);
+
 test("a topic config that does not exist may be deleted, and the items of a list may have blanks", async () => {
   await using broker = await startBroker();
   await broker.createTopic("orders", { configs: { "cleanup.policy": "compact,delete" } });

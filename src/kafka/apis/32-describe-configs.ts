@@ -3,7 +3,7 @@
 import { catchUpWith } from "../../broker/late-metadata.ts";
 import { theCluster } from "../../authorize.ts";
 import { brokerConfigs } from "../broker-configs.ts";
-import { describedConfig, resourceType, type DescribedConfig } from "../configs.ts";
+import { describedConfig, resourceType, whyNoConfigs, type DescribedConfig } from "../configs.ts";
 import type { Call } from "../api.ts";
 import { distinct, shortList } from "../request-lists.ts";
 import { errorCode, errorCodes } from "../errors.ts";
@@ -109,8 +109,5 @@ async function configsOf(
   if (!call.may("describe_configs", theCluster))
     return { error: errorCodes.clusterAuthorizationFailed, detail: "Cannot describe the cluster" };
   if (type === resourceType.broker) return brokerConfigs(name, call);
-  return {
-    error: errorCodes.invalidRequest,
-    detail: `Resources of type ${type} have no configs here`,
-  };
+  return { error: errorCodes.invalidRequest, detail: whyNoConfigs(type) };
 }
