@@ -170,11 +170,15 @@ async function askForPeers(
   url: string,
   path?: string,
 ): Promise<readonly PeerPlace[]> {
-  const { status, nodes } = await askForCluster(joining, url, path);
+  const { status, nodes, detail: said } = await askForCluster(joining, url, path);
   if (!Array.isArray(nodes)) {
     // A node that is starting or stopping says so with a code that passes.
     const code = status === 503 ? "node_unreachable" : "invalid_config";
-    throw new Fault(code, `${url} answered ${status} and is no Rivulet node that can be joined`);
+    const words = typeof said === "string" ? ` (${JSON.stringify(said.slice(0, 200))})` : "";
+    throw new Fault(
+      code,
+      `${url} answered ${status}${words} and is no Rivulet node that can be joined`,
+    );
   }
   const places = placesOf(nodes);
   if (places.length > 0) return places;
@@ -194,7 +198,9 @@ async function askForCluster(
   { world, fetch }: Joining,
   url: string,
   path = "/v1/cluster",
-): Promise<{ readonly status: number; readonly clusterId?: unknown; readonly nodes?: unknown }> {
+): Promise<
+  { readonly status: number } & Partial<Record<"clusterId" | "nodes" | "detail", unknown>>
+> {
   using late = abortAfter(world, askMsMax);
   const { signal } = late;
   const headers = { accept: "application/json", "rivulet-consistency": "local" };

@@ -340,7 +340,8 @@ describe.concurrent("what must not join does not", () => {
     await using cluster = new ClusterProcesses();
     await Bun.write(cluster.folder("secret"), "0123456789abcdef");
     const secret = ["--cluster-secret-file", cluster.folder("secret")];
-    const first = await cluster.add(...secret);
+    const kafka = `127.0.0.1:${await sparePort()}`;
+    const first = await cluster.add(...secret, "--kafka", kafka);
     const http = ["--http", `127.0.0.1:${await sparePort()}`];
     const start = (data: string, ...args: readonly string[]) =>
       run("start", "--data", cluster.folder(data), ...http, ...args);
@@ -364,6 +365,8 @@ describe.concurrent("what must not join does not", () => {
     expect(lost.err).toContain("is no Rivulet node that can be joined");
     expect(lost.code).toBe(1);
     expect(existsSync(cluster.folder("lost"))).toBe(false);
+    const atKafka = await start("lost", ...peer, "--join", `http://${kafka}`);
+    expect(atKafka.err).toContain("This port speaks Kafka's protocol");
 
     const second = await cluster.add(...secret);
     await second.process.stop();
