@@ -12,9 +12,8 @@ import {
   groupsIn,
   hasShareGroups,
   refuseOffline,
-  type Copies,
-  type Footholds,
   type Group,
+  type Here,
 } from "./groups.ts";
 import type { Answer, Question } from "./protocol.ts";
 import type { Remote } from "./remote.ts";
@@ -87,7 +86,7 @@ export async function configsOf(
 /** Rejects if the ACLs cannot be copied. */
 export async function copyClients(
   parts: MirrorParts & { readonly mirror: Mirror },
-  here: { readonly copies: Copies; readonly footholds: Footholds },
+  here: Here,
   told: Answer<"clients">,
 ): Promise<CopiedClients> {
   const groups = groupsIn(parts, told, here.copies);

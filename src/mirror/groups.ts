@@ -3,8 +3,8 @@
 //   source's offset   v               v ahead: it may have read these here, or have begun at the copy's end, or have been
 //   copy    | 0 1 2 3 4 5 6 7 8 9 |     reset at the source. Nobody can tell, so before a takeover it moves back.
 //
-// Promise: an offset never passes the copy's end, is not set while its group has members here, and moves back only for a
-// takeover. A group that may skip records is named. Left to others: waiting for it (supervisor.ts).
+// Promise: an offset never passes the copy's end or records that the source has lost, is not set while its group has members here,
+// and moves back only for a takeover. A group that may skip records is named. Left to others: waiting for it (supervisor.ts).
 
 import { askCoordinator, offsetsTopic, partitionOfKey } from "../broker/coordinators.ts";
 import type { AnswerOf, RequestOf } from "../broker/groups.ts";
@@ -26,11 +26,19 @@ export interface Group extends Pick<GroupOffset, "groupId" | "kind"> {
 }
 
 /** By name: mirrored topics, with where their copies end, and whether they are about to be taken over. */
-export type Copies = ReadonlyMap<string, Copy>;
+type Copies = ReadonlyMap<string, Copy>;
 type Copy = Readonly<{ topic: TopicState; ends: readonly number[]; isDue: boolean }>;
 
 /** Where groups stood during this takeover while they were not ahead. One that has gone on from there has read what lies between. */
 export type Footholds = Map<string, number>;
+
+/** What one round knows of this cluster. */
+export interface Here {
+  readonly copies: Copies;
+  readonly footholds: Footholds;
+  /** Whether these partitions of a copy have the source's records; false also where that cannot be told now. */
+  readonly areSameLogs: (topic: string, partitions: readonly number[]) => Promise<boolean>;
+}
 
 /** A group's offset here, by keyOf(); `floor`: as far as it can move back. */
 type Positions = Map<string, { readonly offset: number; readonly floor: number }>;
@@ -136,17 +144,18 @@ export function groupsIn(
 /** Resolves to the source's offsets in the partitions where the group may still skip records: it is ahead, or has no offset. */
 export async function copyGroup(
   parts: MirrorParts,
-  { copies, footholds }: { readonly copies: Copies; readonly footholds: Footholds },
+  here: Here,
   group: Group,
 ): Promise<GroupOffset[]> {
+  const { copies, footholds } = here;
   const { groupId, kind } = group;
   const copyOf = ({ topic }: Place) => copies.get(topic)!;
   const footholdOf = (one: Place) =>
     `${copyOf(one).topic.topicId} ${copyOf(one).topic.owner!.epoch} ${one.partition} ${groupId}`;
   const hasRead = (one: Offsets[number]) =>
     (footholds.get(footholdOf(one)) ?? Infinity) <= one.offset;
-  const theirs = group.offsets.filter((one) => one.partition < copyOf(one).ends.length);
   let ours = await positionsOf(parts, group);
+  const theirs = await offsetsThatHold(parts, here, { group, ours });
   const moved = theirs.flatMap((one) => {
     const offset = Math.min(one.offset, copyOf(one).ends[one.partition]);
     const movesBack = copyOf(one).isDue && isAhead(ours, one) && !hasRead(one);
@@ -169,6 +178,31 @@ export async function copyGroup(
       footholds.set(footholdOf(one), Math.min(own, sourceOffset));
     return [];
   });
+}
+
+/** The source's offsets, but for those that would move the group past other records than it has read there, as after a restore of
+ *  the source. A copy that is due was compared for its takeover. */
+async function offsetsThatHold(
+  parts: MirrorParts,
+  here: Here,
+  { group, ours }: { readonly group: Group; readonly ours: Positions },
+): Promise<Offsets> {
+  const copyOf = ({ topic }: Place) => here.copies.get(topic)!;
+  const all = group.offsets.filter((one) => one.partition < copyOf(one).ends.length);
+  const passing = all.filter((one) => {
+    const { isDue, ends } = copyOf(one);
+    const own = ours.get(keyOf(one))?.offset ?? 0;
+    return !isDue && own < one.offset && own < ends[one.partition];
+  });
+  const byTopic = Map.groupBy(passing, ({ topic }) => topic);
+  const others = await mapBounded([...byTopic], async ([topic, some]) => {
+    const partitions = some.map(({ partition }) => partition);
+    return (await here.areSameLogs(topic, partitions)) ? [] : some;
+  });
+  const held = new Set(others.flat());
+  // Members keep it from moving anyway, and it must stay named where it has no offset.
+  if (held.size === 0 || (await hasMembers(parts, group))) return all;
+  return all.filter((one) => !held.has(one));
 }
 
 /** Throws non_empty_group if members would keep groups from being set to the source's offsets, and they may so skip records. */
@@ -220,7 +254,8 @@ export async function moveBack(
       return { topic, partition, offset, metadata: "" };
     });
     const group = { groupId, kind: own[0].kind, offsets };
-    return await copyGroup(parts, { copies, footholds: new Map() }, group).catch(() => own);
+    const here = { copies, footholds: new Map(), areSameLogs: () => Promise.resolve(true) };
+    return await copyGroup(parts, here, group).catch(() => own);
   });
   return left.flat();
 }

@@ -10,7 +10,7 @@ import { Fault, refusalOf, granted } from "../errors.ts";
 import { copyAcls, revocableGrants } from "./acls.ts";
 import { askClients, copyClients, type CopiedClients } from "./clients.ts";
 import { copyHasJumped, hasJumped, lacks, sampleBefore, sourceHasLost } from "./divergence.ts";
-import { adviceFor, type Footholds } from "./groups.ts";
+import { adviceFor, type Footholds, type Here } from "./groups.ts";
 import { isSameTakeover, lagOf } from "./history.ts";
 import { askRelease, createCopy, follow, takeOver, type Link } from "./ownership.ts";
 import type { SourceTopic } from "./protocol.ts";
@@ -191,7 +191,8 @@ export class Supervisor {
         awaitsMarkers,
         takesPart: true,
       });
-      const copied = await copyClients(this.#link, { copies, footholds: this.#footholds }, told);
+      const here = { copies, footholds: this.#footholds, areSameLogs: this.#comparer(copies) };
+      const copied = await copyClients(this.#link, here, told);
       const { ahead, groupIds, isWhole } = copied;
       // What is known of a topic or a group that has failed in this round still holds.
       const kept = this.#ahead().filter(
@@ -206,6 +207,21 @@ export class Supervisor {
     }
     for (const detail of this.#clients?.problems.slice(0, groupProblemsMax) ?? [])
       this.#problems.push({ topic: null, detail });
+  }
+
+  /** Not by `hasLost`: a group may have read on at the source before that is known. Each partition is compared once for all groups. */
+  #comparer(copies: ReadonlyMap<string, Copy>): Here["areSameLogs"] {
+    const differing = new Map<string, Promise<boolean>>();
+    return async (topic, partitions) => {
+      const fresh = new Set(partitions.filter((one) => !differing.has(`${topic}/${one}`)));
+      if (fresh.size > 0) {
+        const ends = copies.get(topic)!.ends.map((end, at) => (fresh.has(at) ? end : 0));
+        const differs = this.#differs(topic, ends).catch(() => true);
+        for (const one of fresh) differing.set(`${topic}/${one}`, differs);
+      }
+      const found = await Promise.all(partitions.map((one) => differing.get(`${topic}/${one}`)!));
+      return !found.includes(true);
+    };
   }
 
   /** Groups are put in their places before the release, so that one which cannot be holds up the switch, and not the writers.

@@ -19,6 +19,7 @@ const mutants: readonly (readonly [test: string, file: string, find: string, rep
   ["not move back", "mirror/groups", "copyOf(one).isDue && isAhead", "isAhead"],
   ["rewound", "mirror/groups", "return movesBack ||", "return"],
   ["offsets late", "mirror/site", "!== owner!.epoch", "=== -1"],
+  ["skips none", "mirror/groups", "held.size === 0", "true"],
   ["is refused while", "mirror/groups", "groupIds.length > 0", "false"],
   ["has no offset", "mirror/groups", " || isUnset(one)", ""],
   ["before the release", "mirror/supervisor", "else if (ahead.length > 0)", "else if (false)"],

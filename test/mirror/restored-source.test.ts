@@ -8,7 +8,7 @@ import { appendPage } from "../../src/mirror/pages.ts";
 import { logOf } from "../../src/mirror/site.ts";
 import { stampBatch } from "../../src/records/batch-layout.ts";
 import { keyedBatch, type Site } from "./sites.ts";
-import { mirrored, partsOf, stateOf, switchTo, write } from "./two-sites.ts";
+import { commit, committed, mirrored, partsOf, stateOf, switchTo, write } from "./two-sites.ts";
 
 setDefaultTimeout(120_000);
 
@@ -60,6 +60,19 @@ test.each([
   expect([a.owner, await b.read()]).toEqual([undefined, linesOf(`ab${how.lost}`)]);
   expect(b.mirrors.list()[0].problems[0].detail).toContain(sourceHasLost);
 });
+
+test.each(["wx", "wxy", "wxyz"])(
+  "a group that has read %s skips none of the lost",
+  async (taken) => {
+    const { world, a, b } = await parted({ lost: "pqr", taken });
+    await commit(b, 2);
+    await commit(a, 2 + taken.length);
+    a.isCutOff = false;
+    await world.run(12_000);
+    await world.until(b.mirrors.promote("m", b.endpoint));
+    expect(await committed(b)).toBe(2);
+  },
+);
 
 test.each(["the target restarts", "the source is as long again"])(
   "a stopped copy claims no new records when %s",
