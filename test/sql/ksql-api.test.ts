@@ -255,15 +255,23 @@ test.each([
   60_000,
 );
 
-test("a script that is given up for a closed sending side is no success", async () => {
-  using parts = spyOn(ScriptCall.prototype, "parts");
-  parts.mockImplementation(function (this: ScriptCall) {
-    parts.mockRestore();
-    Object.defineProperty(this.call.context.request, "signal", { value: AbortSignal.abort() });
-    return this.parts();
-  });
-  expect((await post("/ksql", { ksql: "CREATE TYPE never AS INT;" })).status).toBe(503);
-}, 60_000);
+test.each([
+  ["a script", () => post("/ksql", { ksql: "CREATE TYPE never AS INT;" })],
+  ["inserts", () => post("/inserts-stream", '{"target":"orders"}\n{"total":1}\n')],
+  ["an export", () => fetch(`${broker.url}/v1/sql/export`)],
+])(
+  "what is given up for a closed sending side is no success: %s",
+  async (_name, send) => {
+    using parts = spyOn(ScriptCall.prototype, "parts");
+    parts.mockImplementation(function (this: ScriptCall) {
+      parts.mockRestore();
+      Object.defineProperty(this.call.context.request, "signal", { value: AbortSignal.abort() });
+      return this.parts();
+    });
+    expect((await send()).status).toBe(503);
+  },
+  60_000,
+);
 
 test("through a proxy the rows that were stored before a stop are acknowledged", async () => {
   const closing = new AbortController();

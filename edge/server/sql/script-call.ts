@@ -128,7 +128,7 @@ export class ScriptCall {
         if (this.#script !== undefined) check({ isCutShort: false });
         if (item !== "") yield item;
       }
-      if (this.#script?.isOver === false && this.call.context.request.signal.aborted)
+      if (this.#script?.isOver !== true && this.call.context.request.signal.aborted)
         throw givenUp();
     } catch (thrown) {
       // A pull query throws the signal's reason.
