@@ -85,7 +85,8 @@ export class Security {
     this.#sink = sink ?? null;
     this.audit = new Audit(world, {
       add: (event) => {
-        if (this.#mode !== "off") sink?.add(event);
+        // The change that ends auth is told when it has taken effect.
+        if (this.#mode !== "off" || event.subject === "auth.mode") sink?.add(event);
       },
       shareOf: (principal) => sink?.shareOf(principal) ?? 0,
     });

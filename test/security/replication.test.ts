@@ -92,6 +92,15 @@ test("three nodes: the mode and a revocation hold everywhere, or the answer says
   expect(await ready.text()).toContain("has not heard the controller");
 }, 120_000);
 
+test("the end of auth is audited, also at a node that has it only from its cluster", async () => {
+  await using one = await startMember({ mode: "off" });
+  await one.security.change([facts.put("auth", "on")]);
+  await one.send(one.security.localKey, "PUT /v1/auth", { mode: "off" });
+  const audited = async () =>
+    await (await one.send(null, "GET /v1/topics/__audit_log/records")).text();
+  await until(async () => (await audited()).includes("auth.mode"), "the event");
+}, 30_000);
+
 test("a node confirms a change only after a later entry, which takes its commit index to the disk", async () => {
   await using one = await startMember({ mode: "on" });
   await using two = await startMember({ mode: "on" }, one.url);
