@@ -9,7 +9,13 @@
 
 import { isDeepStrictEqual } from "node:util";
 import type { OutputRecord, Registry } from "../dataflow/ports.ts";
-import type { Catalogue, CatalogueChange, Settings, StreamingQuery } from "./catalogue.ts";
+import type {
+  Catalogue,
+  CatalogueChange,
+  PersistentQuery,
+  Settings,
+  StreamingQuery,
+} from "./catalogue.ts";
 import { fail } from "./errors.ts";
 import { bind, type Parameters } from "./plan/bind.ts";
 import { createAs, insertSelect } from "./plan/create-as.ts";
@@ -107,8 +113,10 @@ export interface ExplainPlan {
   readonly kind: "explain";
   /** Several lines. */
   readonly text: string;
-  /** The sources that it tells of. */
+  /** The names of those that are read. */
   readonly sources: readonly string[];
+  /** Where a query was named by its id. */
+  readonly query?: PersistentQuery;
 }
 
 export type Plan = ChangePlan | InsertPlan | PushPlan | PullPlan | ExplainPlan;

@@ -64,6 +64,15 @@ test("/ksql gives an entity a statement, and with an error those that were done"
   ).toBe(417);
 }, 60_000);
 
+test("EXPLAIN of a query's id tells its sources from its sink", async () => {
+  const [{ queries }] = await (await post("/ksql", { ksql: "SHOW QUERIES;" })).json();
+  const { id } = queries[0];
+  const fields = [{ name: "CUSTOMER", type: "KEY" }, { name: "TOTAL" }];
+  expect(await (await post("/ksql", { ksql: `EXPLAIN ${id};` })).json()).toMatchObject([
+    { queryDescription: { id, sources: ["ORDERS"], sinks: ["REVENUE"], fields } },
+  ]);
+}, 60_000);
+
 test("a query comes in each of the three forms, and PRINT as lines", async () => {
   const sql = "SELECT * FROM revenue;";
   const head = {

@@ -1,6 +1,6 @@
 // What statements have done or found, as the entities that ksqlDB's clients read.
 
-import type { Source } from "../../../src/sql/catalogue.ts";
+import type { PersistentQuery, Source } from "../../../src/sql/catalogue.ts";
 import type { Description } from "../../../src/sql/functions/catalogue.ts";
 import type { Done, Listing, QueryFacts, SourceFacts } from "../../../src/sql/server/events.ts";
 import { connectorRow } from "../../../src/sql/server/listing-table.ts";
@@ -38,12 +38,13 @@ function listingEntity(listing: Listing, text: string): object {
           }
         : { "@type": "queries", queries: listing.queries.map(runningQuery) };
     case "plan": {
-      const { plan, sources } = listing;
+      const { text: plan, sources, query } = listing.plan;
       const description = {
         ...noQuery,
         id: "",
         statementText: text,
         sources,
+        ...(query && definitionOf(query)),
         executionPlan: plan,
         topology: plan,
       };
@@ -238,17 +239,23 @@ const noQuery = {
   tasksMetadata: [],
 };
 
+function definitionOf({ id, text, reads, sink, settings }: PersistentQuery): object {
+  return {
+    id,
+    statementText: text,
+    fields: fieldsOf(sink),
+    sources: reads.map(({ name }) => name),
+    sinks: [sink.name],
+    overriddenProperties: settings,
+  };
+}
+
 function queryDescription({ query, state, nodeId, trace, group }: QueryFacts): object {
   return {
     ...noQuery,
-    id: query.id,
-    statementText: query.text,
-    fields: fieldsOf(query.sink),
-    sources: query.reads.map(({ name }) => name),
-    sinks: [query.sink.name],
+    ...definitionOf(query),
     executionPlan: `See EXPLAIN ${query.id};`,
     topology: "",
-    overriddenProperties: query.settings,
     ksqlHostQueryStatus: nodeId === null ? {} : { [`node-${nodeId}:0`]: states[state] },
     queryErrors: trace === null ? [] : [{ errorMessage: trace, type: "UNKNOWN", timestamp: 0 }],
     consumerGroupId: group,

@@ -23,7 +23,7 @@ export function explainQuery(id: string, context: Planning): ExplainPlan {
   const query =
     context.catalogue.queries.get(id) ??
     fail("unknown_source", `No query has the id ${id}: SHOW QUERIES lists them`);
-  return explained(queryLines(query, context), namesIn(query));
+  return { ...explained(queryLines(query, context), namesRead(query)), query };
 }
 
 export function explainPlan(plan: Plan, context: Planning): ExplainPlan {
@@ -56,10 +56,7 @@ export function explainPlan(plan: Plan, context: Planning): ExplainPlan {
           outputs.filter((_, at) => plan.columns[at].key),
         ),
       ];
-      return explained(
-        lines,
-        plan.query.reads.map(({ name }) => name),
-      );
+      return explained(lines, namesRead(plan.query));
     }
   }
 }
@@ -82,7 +79,7 @@ function explainChange(plan: ChangePlan, context: Planning): ExplainPlan {
   ];
   return explained(
     lines.length > 0 ? lines : [`Does nothing. ${plan.message}.`],
-    queries.flatMap((query) => query.reads.map(({ name }) => name)),
+    queries.flatMap(namesRead),
   );
 }
 
@@ -110,8 +107,8 @@ function columnLines(outputs: readonly Output[], keys: readonly Output[]): strin
   return ["Columns:", ...indented(lines)];
 }
 
-const namesIn = ({ reads, sink }: PersistentQuery): string[] =>
-  [...reads, sink].map(({ name }) => name);
+const namesRead = ({ reads }: Pick<PersistentQuery, "reads">): string[] =>
+  reads.map(({ name }) => name);
 
 const indented = (lines: readonly string[]): string[] => lines.map((line) => `  ${line}`);
 

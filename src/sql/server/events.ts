@@ -7,7 +7,7 @@ import type { SqlSettings } from "../../../edge/contract/sql-lines.ts";
 import type { TaskStatus } from "../../jobs/job.ts";
 import type { PersistentQuery, Source } from "../catalogue.ts";
 import type { Description } from "../functions/catalogue.ts";
-import type { ResultColumn } from "../plan.ts";
+import type { ExplainPlan, ResultColumn } from "../plan.ts";
 import type { Column } from "../types.ts";
 
 export type SqlEvent = Head | Rows | Checkpoint | Done;
@@ -67,7 +67,7 @@ export type Listing =
     }
   | { readonly of: "source"; readonly extended: boolean; readonly source: SourceFacts }
   | { readonly of: "queries"; readonly extended: boolean; readonly queries: readonly QueryFacts[] }
-  | { readonly of: "plan"; readonly plan: string; readonly sources: readonly string[] }
+  | { readonly of: "plan"; readonly plan: ExplainPlan }
   | { readonly of: "types"; readonly types: readonly Column[] }
   | { readonly of: "properties" | "variables"; readonly values: Readonly<Record<string, string>> }
   | { readonly of: "topics"; readonly topics: readonly TopicFacts[] }

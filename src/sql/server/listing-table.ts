@@ -35,7 +35,7 @@ export function tableOf(listing: Listing): ListingTable {
     case "plan":
       return table(
         "PLAN",
-        listing.plan.split("\n").map((line) => [line]),
+        listing.plan.text.split("\n").map((line) => [line]),
       );
     case "types":
       return table(

@@ -118,11 +118,7 @@ class Runner {
         });
         break;
       case "explain":
-        yield {
-          type: "done",
-          text,
-          listing: { of: "plan", plan: plan.text, sources: plan.sources },
-        };
+        yield { type: "done", text, listing: { of: "plan", plan } };
         break;
       case "insert": {
         const records = await plan.records(world.now());
