@@ -24,3 +24,8 @@ test.each([
 test.each([[true], [[]], [[5]], [Uint8Array.of(5)], [null]])("timeOf() refuses %p", (value) => {
   expect(() => read(value)).toThrow("has no time");
 });
+
+test.each(["2019-02-30", "2019-02-29T10:00:00Z", "2019-04-31 10:00"])(
+  "timeOf() refuses %s, which the calendar lacks",
+  (value) => expect(() => read(value)).toThrow("has no time"),
+);

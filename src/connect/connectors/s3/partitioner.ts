@@ -1,5 +1,6 @@
 // In which folder a record's file lies, and which time a record has.
 
+import { parseIsoTime } from "../../../iso-time.ts";
 import { dayMs, instantOf, valueText } from "../../converters/value-text.ts";
 import type { Typed } from "../../converters/wire.ts";
 import { DataError, isStruct, memberOf, type SinkRecord } from "../../data.ts";
@@ -85,11 +86,11 @@ function msOf({ schema, value }: Typed): number {
 }
 
 function msOfText(given: string): number {
-  if (!/^\d{4}-\d\d-\d\d/.test(given)) return NaN;
   // ISO 8601 allows a decimal comma and an offset without minutes, which Date.parse does not.
   const text = given.replace(/(?<=:\d\d),(?=\d)/, ".").replace(/:[\d.]+[+-]\d\d$/, "$&:00");
   // Without an offset, Date.parse would take the zone of whichever node runs the task.
-  return Date.parse(/:[\d.]+$/.test(text) && !/[+-]\d\d:\d\d$/.test(text) ? `${text}Z` : text);
+  const lacksOffset = /:[\d.]+$/.test(text) && !/[+-]\d\d:\d\d$/.test(text);
+  return parseIsoTime(lacksOffset ? `${text}Z` : text) ?? NaN;
 }
 
 /** Escaped as Hive does, so that a value cannot name another folder. */
