@@ -202,6 +202,14 @@ function foreignTests({ kind, connection, query }: Target): void {
       expect(await failureOf(write(table, schema, v))).toContain("would misread");
     });
 
+    test("foreign values: a duration is no bare number to timetz or a date", async () => {
+      const duration = { type: "int64", name: "io.debezium.time.MicroDuration" } as const;
+      await query("CREATE TABLE zoned_laps (v timetz); CREATE TABLE dated_laps (v date)");
+      await write("zoned_laps", duration, 100_000);
+      expect(await query("SELECT v::time::text FROM zoned_laps")).toEqual([{ v: "00:00:00.1" }]);
+      expect(await failureOf(write("dated_laps", duration, 120_530))).toStartWith("DataError");
+    });
+
     test("foreign values: a list without a schema fills a column of arrays", async () => {
       await query("CREATE TABLE lists (t text[], n int[], e boolean[], j jsonb)");
       const t = ["a,b", '"', null, "NULL", "\\"];

@@ -13,9 +13,7 @@ export interface Column {
   readonly schema: Schema | undefined;
   /** It sorts 10 before 9, and yet the database compares it with a number. */
   readonly isText?: boolean;
-  /** Of PostgreSQL's intervals, which take a bare number for seconds. */
-  readonly isInterval?: boolean;
-  /** Of PostgreSQL's timetz and its arrays of dates and times, which are read as texts. They take 100000 for ten o'clock. */
+  /** Of PostgreSQL's intervals, timetz, and arrays of times, which are read as texts. They take 100000 for seconds, or ten o'clock. */
   readonly holdsTimes?: boolean;
   /** Of PostgreSQL's arrays whose items JSON has as they are, which take a list also without a schema. */
   readonly takesList?: boolean;

@@ -62,10 +62,8 @@ const types: Readonly<Record<number, Reading>> = {
   1184: readings.timestamp,
 };
 const [bitOid, numericOid] = [1560, 1700];
-/** interval and interval[] */
-const intervalOids = new Set([1186, 1187]);
-/** timetz, and the arrays of timestamp, date, time, timestamptz and timetz */
-const timeOids = new Set([1266, 1115, 1182, 1183, 1185, 1270]);
+/** interval and timetz, and the arrays of timestamp, date, time, timestamptz, interval and timetz */
+const timeOids = new Set([1186, 1266, 1115, 1182, 1183, 1185, 1187, 1270]);
 /** The arrays of bool, int2, int4, text, char, varchar, int8, float4, float8 and uuid. Bytes and decimals may come as base64. */
 const listOids = new Set([1000, 1005, 1007, 1009, 1014, 1015, 1016, 1021, 1022, 2951]);
 const jsonOids = new Set([114, 3802]);
@@ -134,7 +132,6 @@ function databaseOf(
         yield rowsOf(
           fields.map((field) => ({
             name: field.name,
-            isInterval: intervalOids.has(field.dataTypeID),
             holdsTimes: timeOids.has(field.dataTypeID),
             takesList: listOids.has(field.dataTypeID),
             isJson: jsonOids.has(field.dataTypeID),
