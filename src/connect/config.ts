@@ -21,6 +21,8 @@ export interface Setting<T> {
   readonly aliases: readonly string[];
   /** All values that there are; empty: any. */
   readonly choices: readonly string[];
+  /** Its text is not trimmed. */
+  readonly keepsBlanks?: boolean;
   /** The value when none is given. */
   readonly default: T;
   /** Throws Error, whose message says what is wanted. */
@@ -58,6 +60,11 @@ export function text<const O extends SettingOptions<string>>(
   options: O & SettingOptions<string>,
 ): Setting<Value<string, O>> {
   return setting("STRING", options, (given) => given);
+}
+
+/** A text whose outer blanks and line breaks count, such as a separator. */
+export function verbatim(options: SettingOptions<string> & { default: string }): Setting<string> {
+  return { ...setting<string, string>("STRING", options, (given) => given), keepsBlanks: true };
 }
 
 /** Never shown again, and sealed before it is stored. */
@@ -166,7 +173,7 @@ export function parseConfig<Table extends ConfigTable>(
 const isGiven = (given: string | undefined): boolean => given !== undefined;
 
 function valueOf(row: Setting<unknown>, given: string | undefined): unknown {
-  const trimmed = row.type === "PASSWORD" ? given : given?.trim();
+  const trimmed = row.type === "PASSWORD" || row.keepsBlanks ? given : given?.trim();
   const mayBeEmpty = row.type === "STRING" && row.choices.length === 0 && row.default !== null;
   if (trimmed !== undefined && (trimmed !== "" || mayBeEmpty)) return row.parse(trimmed);
   if (row.required) throw new Error("is required");

@@ -51,6 +51,16 @@ test.each([
     },
     ['POST / <{"id":1};{"id":2};{"id":3}>'],
   ],
+  [
+    {
+      "http.api.url": "/",
+      "batch.max.size": "9",
+      "batch.prefix": "< ",
+      "batch.separator": "\n",
+      "batch.suffix": "\n>",
+    },
+    ['POST / < {"id":1}\n{"id":2}\n{"id":3}\n>'],
+  ],
 ])("the sink with %j", async (settings, requests) => {
   await using server = serve();
   const url = server.url + settings["http.api.url"];

@@ -104,6 +104,14 @@ function nameTests(bucket: TestBucket): void {
     ]);
   });
 
+  test("a separator of white space is kept", async () => {
+    const format = { "format.class": "ByteArray", "format.bytearray.separator": "\r\n" };
+    const records = ["a", "b"].map((value) => ({ topic: "lines", value }));
+    await writeSink(s3Sink, { ...bucket.settings, ...format }, records);
+    const [[, bytes]] = await bucket.files("topics/lines/");
+    expect(textOf(bytes)).toBe("a\r\nb\r\n");
+  });
+
   test("records are held until the schedule says, and nothing is committed before", async () => {
     let now = Date.now();
     const context = {

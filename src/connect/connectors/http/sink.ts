@@ -5,7 +5,7 @@
 
 import { Buffer } from "node:buffer";
 import { bytesOf } from "../../../bytes/unicode.ts";
-import { bool, int, oneOf, text, type ConfigOf } from "../../config.ts";
+import { bool, int, oneOf, text, verbatim, type ConfigOf } from "../../config.ts";
 import { anyJson } from "../../converters/json-writer.ts";
 import { readableJson } from "../../converters/readable.ts";
 import { DataError, type SinkRecord } from "../../data.ts";
@@ -31,9 +31,17 @@ const settings = {
     doc: "Records in one request, at most.",
   }),
   "batch.json.as.array": bool({ default: true, doc: "For json: one record is an array too." }),
-  "batch.prefix": text({ default: "", importance: "LOW", doc: "For string: before the records." }),
-  "batch.separator": text({ default: ",", importance: "LOW", doc: "For string: between them." }),
-  "batch.suffix": text({ default: "", importance: "LOW", doc: "For string: behind them." }),
+  "batch.prefix": verbatim({
+    default: "",
+    importance: "LOW",
+    doc: "For string: before the records.",
+  }),
+  "batch.separator": verbatim({
+    default: ",",
+    importance: "LOW",
+    doc: "For string: between them.",
+  }),
+  "batch.suffix": verbatim({ default: "", importance: "LOW", doc: "For string: behind them." }),
   "behavior.on.null.values": oneOf(["ignore", "delete", "log", "fail"], {
     default: "ignore",
     doc: "What a tombstone does; delete sends DELETE.",

@@ -9,6 +9,7 @@ import {
   oneOfClasses,
   password,
   text,
+  verbatim,
   type ConfigOf,
 } from "../../config.ts";
 import type { SinkContext } from "../../plugin.ts";
@@ -105,7 +106,7 @@ export const settings = {
     doc: "For Json.",
   }),
   "format.bytearray.extension": text({ default: ".bin", importance, doc: "For ByteArray." }),
-  "format.bytearray.separator": text({
+  "format.bytearray.separator": verbatim({
     default: "\\n",
     importance,
     doc: "For ByteArray: behind each value, with JSON's escapes.",
