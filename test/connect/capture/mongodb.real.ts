@@ -1,6 +1,8 @@
 // The MongoDB source against a real replica set.
 
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
+import { Buffer } from "node:buffer";
+import { Socket } from "node:net";
 import { Long, MaxKey, ObjectId, Timestamp, type Document } from "mongodb";
 import { mongodb } from "../../../src/connect/connectors/mongodb/mongodb.ts";
 import { until } from "../../world/real-time.ts";
@@ -214,6 +216,28 @@ test("a snapshot that is cut off at a date beyond JavaScript's misses nothing", 
   await reading.run({ batches: 2 });
   await reading.run({ snapshotOnly: true });
   expect(new Set(story(reading)).size).toBe(4);
+});
+
+test("a snapshot that is cut off at an id that is no UTF-8 misses nothing", async () => {
+  // The driver writes only UTF-8, so the bytes are put in on their way to the server.
+  const write = Reflect.get(Socket.prototype, "write");
+  const spy = spyOn(Socket.prototype, "write").mockImplementation(function (
+    this: Socket,
+    ...given: unknown[]
+  ) {
+    const at = Buffer.isBuffer(given[0]) ? given[0].indexOf("b-spoiled") : -1;
+    if (at >= 0) (given[0] as Buffer)[at + 1] = 0xf0;
+    return Reflect.apply(write, this, given) as boolean;
+  });
+  await things("spoiled").insertMany(documents(["a", "b-spoiled", "c", "d"]));
+  spy.mockRestore();
+  await using reading = new Reading(mongodb, {
+    ...mongodbConfig(server, "spoiled"),
+    "max.batch.size": "1",
+  });
+  await reading.run({ batches: 2 });
+  await reading.run({ snapshotOnly: true });
+  expect(new Set(story(reading))).toEqual(new Set(['r"a"', 'r"b\ufffdspoiled"', 'r"c"', 'r"d"']));
 });
 
 test.each([

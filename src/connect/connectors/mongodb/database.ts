@@ -281,8 +281,9 @@ function boundOf(key: string, mongodb: Driver): Document | null {
 
 /** For the driver to write back. Its own reading puts names of digits first and splits a $ref: another place in the index. */
 function valueOf(element: Element, mongodb: Driver): unknown {
+  const options = { promoteValues: false, bsonRegExp: true, validation: { utf8: false } };
   if (element.type !== 0x03 && element.type !== 0x04)
-    return mongodb.BSON.deserialize(asId(element), { promoteValues: false, bsonRegExp: true })._id;
+    return mongodb.BSON.deserialize(asId(element), options)._id;
   const fields = [...fieldsOf(element)].map(
     ([name, one]) => [name, valueOf(one, mongodb)] as const,
   );
