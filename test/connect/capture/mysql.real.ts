@@ -47,6 +47,7 @@ for (const [name, find, start] of kinds) {
     oddEventTests(subjectOf(server), name);
     keyTests(subjectOf(server));
     if (name !== "MySQL without GTIDs") gtidTest(subjectOf(server));
+    if (name === "MariaDB") oldTimeTests(subjectOf(server));
     if (name === "MariaDB") versioningTests(subjectOf(server));
     else partialJsonTest(subjectOf(server));
   });
@@ -176,6 +177,38 @@ const hex = (text: string): string => Buffer.from(text).toString("hex");
 
 const versioned = (columns: string): string =>
   `CREATE TABLE items (${columns}) WITH SYSTEM VERSIONING; INSERT INTO items (id, n) VALUES (1, 0), (2, 0)`;
+
+function oldTimeTests(subject: Subject): void {
+  /** The row of a table with times in the format before 10.1, read from the log after `change`. */
+  async function readAfter(change: string): Promise<unknown> {
+    await using trial = await trialOf(
+      subject,
+      `SET GLOBAL mysql56_temporal_format = OFF;
+       CREATE TABLE items (id int PRIMARY KEY, a int, b int, t datetime(3), e enum('é', 'y') CHARSET latin1);
+       SET GLOBAL mysql56_temporal_format = ON`,
+    );
+    const { reading, run } = trial;
+    await (await reading.start()).stop();
+    await run(`INSERT INTO items VALUES (1, 2, 3, '1970-01-01 00:00:04.005', 'é'); ${change}`);
+    await (await reading.start()).until(() => story(reading).length === 1);
+    return reading.events()[0].after;
+  }
+
+  test.each([
+    "MODIFY b int AFTER id",
+    "ADD c int FIRST",
+    "DROP a",
+    "MODIFY e enum('y', 'é')",
+    "RENAME COLUMN t TO u",
+  ])("a change of a table with old times has the columns of its time after %s", async (change) => {
+    const row = { id: 1, a: 2, b: 3, t: 4_005, e: "é" };
+    expect(await readAfter(`ALTER TABLE items ${change}`)).toEqual(row);
+  });
+
+  test("an old time whose column is gone is a gap", async () => {
+    expect(await failureOf(readAfter("ALTER TABLE items DROP t"))).toContain("old format");
+  });
+}
 
 function versioningTests(subject: Subject): void {
   test.each([

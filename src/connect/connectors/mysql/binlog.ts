@@ -16,7 +16,7 @@ import { hasTable } from "./charset.ts";
 import { explained, patience } from "./connection.ts";
 import type { Offset } from "./offset.ts";
 import { tableFilter, type MysqlContext } from "./settings.ts";
-import { otherLibrary, watchTypes, type Zongji } from "./zongji.ts";
+import { otherLibrary, watchTypes, type TableMap, type Zongji } from "./zongji.ts";
 
 /** `pos` and `end`: where it lies in the present file. `timeMs`: in whole seconds. */
 export type Entry = { readonly pos: number; readonly end: number; readonly timeMs: number } & (
@@ -139,6 +139,7 @@ export class Binlog {
 
 /** The server has one code for a log that lacks the offset and for a second reader of our id; the first is told at once. */
 function failureOf(cause: unknown, { hasBegun }: { readonly hasBegun: boolean }): Error {
+  if (cause instanceof GapError) return cause;
   const { errno, message } = cause as { errno?: number; message: string };
   const isRival = /same server_(uu)?id/.test(message);
   if (isRival)
@@ -216,6 +217,9 @@ function layoutOf(map: Event<"TableMap">, table: TableMapEntry): Layout {
     throw new GapError(
       `A change of ${database}.${name} was logged while binlog_row_metadata was not FULL, so its columns are not known`,
     );
+  // The library keeps such a table's columns by its number, which after a restart of the server may be another layout's.
+  const inner = map as unknown as TableMap;
+  if (inner.hasAmbiguousTemporalColumns()) inner.updateColumnInfo();
   const columns = table.columnSchemas.map((column, at) => ({
     name: column.COLUMN_NAME,
     type: column.COLUMN_TYPE,
@@ -236,9 +240,7 @@ function leaveUndecoded(map: Event<"TableMap">, table: TableMapEntry, at: number
   table.columns![at].charset = "binary";
   const kind = /^(enum|set)/.exec(column.COLUMN_TYPE)?.[0];
   if (kind === undefined) return { charset };
-  const labels = column.ENUM_VALUES ?? column.SET_VALUES;
-  // For a table with MariaDB's old times the library has asked the catalogue, whose labels are decoded.
-  if (labels === undefined) return {};
+  const labels = (column.ENUM_VALUES ?? column.SET_VALUES)!;
   const logged = (map as unknown as { _enumSetValues: Buffer[][] })._enumSetValues[at];
   for (const [index, bytes] of logged.entries()) labels[index] = bytes.toString("latin1");
   return {

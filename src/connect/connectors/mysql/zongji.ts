@@ -2,20 +2,39 @@
 //
 // MariaDB lists one for a geometry too, so each column behind it would get its neighbour's: texts came as bytes, and bytes as
 // spoiled texts. The end of that list is gone once an event is made, so the library's own class must be changed.
+//
+// For a table with MariaDB's old times it also takes all columns from the catalogue as it is now, though the log lacks only the
+// digits of those times: after an ALTER TABLE, values came under their neighbours' names.
 
 import type { Buffer } from "node:buffer";
 import { importBinlogEvents } from "../../../program-files.ts";
 import { driver } from "../../plugin.ts";
+import { GapError } from "../capture/capture.ts";
 
 export type Zongji = typeof import("@vlasky/zongji");
 
-interface TableMap {
+interface ColumnSchema {
+  readonly COLUMN_NAME: string;
+  readonly COLUMN_TYPE: string;
+}
+
+export interface TableMap {
+  tableId: number;
+  schemaName: string;
+  tableName: string;
+  tableMap: Record<number, { columnSchemas: ColumnSchema[] }>;
+  hasSelfDescribingMetadata: () => boolean;
+  hasAmbiguousTemporalColumns: () => boolean;
+  buildColumnSchemas: () => ColumnSchema[];
+  updateColumnInfo: (this: TableMap) => void;
   columnTypes: number[];
   _columnCharsetIds: number[] | undefined;
   _readOptionalMetadata: (this: TableMap, parser: unknown, reader: { isMariaDb: boolean }) => void;
 }
 
 const [blobType, geometryType] = [252, 255];
+/** TIMESTAMP, TIME and DATETIME as they were before MariaDB 10.1. */
+const oldTimeTypes = new Set([7, 11, 12]);
 const [updateType, partialUpdateType] = [31, 39];
 
 /** The library takes MariaDB's own collations for UTF-8. These are of ucs2, utf16 and utf32. */
@@ -28,7 +47,7 @@ const wideCollations = [
   { start: 3_072, end: 3_328, known: 60 },
 ];
 
-let original: TableMap["_readOptionalMetadata"] | undefined;
+let original: Pick<TableMap, "_readOptionalMetadata" | "updateColumnInfo"> | undefined;
 
 export const otherLibrary = (how: string): Error =>
   new Error(
@@ -45,7 +64,14 @@ export async function loadZongji(): Promise<Zongji> {
     !String(prototype._readOptionalMetadata).includes("._columnCharsetIds")
   )
     throw otherLibrary("reads tables in another way");
-  const read = (original ??= prototype._readOptionalMetadata);
+  const { _readOptionalMetadata, updateColumnInfo } = prototype;
+  original ??= { _readOptionalMetadata, updateColumnInfo };
+  const { _readOptionalMetadata: read, updateColumnInfo: update } = original;
+  prototype.updateColumnInfo = function () {
+    if (this.hasSelfDescribingMetadata() && this.hasAmbiguousTemporalColumns())
+      this.tableMap[this.tableId].columnSchemas = loggedColumns(this);
+    update.call(this);
+  };
   prototype._readOptionalMetadata = function (parser, reader) {
     if (!reader.isMariaDb) return read.call(this, parser, reader);
     const types = this.columnTypes;
@@ -55,6 +81,23 @@ export async function loadZongji(): Promise<Zongji> {
     this._columnCharsetIds = this._columnCharsetIds?.map(knownCollation);
   };
   return zongji;
+}
+
+/** As the log has them, with the catalogue's digits for the old times. Throws GapError. */
+function loggedColumns(map: TableMap): ColumnSchema[] {
+  const [logged, present] = [map.buildColumnSchemas(), map.tableMap[map.tableId].columnSchemas];
+  const named = (columns: ColumnSchema[], name?: string) =>
+    columns.find(({ COLUMN_NAME }) => COLUMN_NAME === name);
+  return logged.map((column, at) => {
+    if (!oldTimeTypes.has(map.columnTypes[at])) return column;
+    const isRenamed = present.length === logged.length && !named(logged, present[at].COLUMN_NAME);
+    const found = named(present, column.COLUMN_NAME) ?? (isRenamed ? present[at] : undefined);
+    if (found === undefined || !/^(date)?time/.test(found.COLUMN_TYPE))
+      throw new GapError(
+        `A change of ${map.schemaName}.${map.tableName} has a time in MariaDB's old format, which cannot be read without its column ${column.COLUMN_NAME}`,
+      );
+    return { ...column, COLUMN_TYPE: found.COLUMN_TYPE };
+  });
 }
 
 /** One of the same character set. A NO PAD collation has its sibling's number and 1,024. */
