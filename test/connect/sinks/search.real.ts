@@ -251,3 +251,57 @@ test("days and microseconds in fields of dates leave a warning", async () => {
   await sink.write(placed({ topic: "days" }, [typedRow]));
   expect(sink.warnings["dates"]).toContain("of day, changed for ms");
 });
+
+test("what an index template maps is kept, and the schema adds the rest", async () => {
+  const place = { type: "nested", include_in_parent: true, properties: { x: { type: "keyword" } } };
+  const mappings = { properties: { name: { type: "keyword" }, place } };
+  await server.ask("PUT /_index_template/shaped", {
+    index_patterns: ["shaped"],
+    template: { mappings },
+  });
+  await writeSink(searchSink, connection, [{ topic: "shaped", ...typedRow }]);
+  const properties = { ...mappings.properties, total: { type: "double" } };
+  expect(await server.ask<object>("GET /shaped/_mapping")).toMatchObject({
+    shaped: { mappings: { properties } },
+  });
+});
+
+test("an index template's rules for new fields go before the schema", async () => {
+  const texts = { match_mapping_type: "string", mapping: { type: "keyword" } };
+  await server.ask("PUT /_index_template/ruled", {
+    index_patterns: ["ruled"],
+    template: { mappings: { dynamic_templates: [{ texts }] } },
+  });
+  await writeSink(searchSink, connection, [{ topic: "ruled", ...typedRow }]);
+  expect(await server.ask<object>("GET /ruled/_mapping")).toMatchObject({
+    ruled: { mappings: { properties: { name: { type: "keyword" } } } },
+  });
+});
+
+test("a mapping that is refused leaves a warning, and the index still remembers deletes", async () => {
+  const text = { type: "string", optional: true } as const;
+  const names = Array.from({ length: 600 }, (_, at) => `f${at}`);
+  const valueSchema = structSchema(
+    "wide",
+    names.map((name) => [name, text]),
+  );
+  const value = Object.fromEntries(names.map((name) => [name, null]));
+  await using sink = await watched("wide");
+  await sink.write(placed({ topic: "wide" }, [{ key: "a", value, valueSchema }]));
+  expect(sink.warnings["mapping"]).toContain("Limit of total fields");
+  expect(await server.ask<object>("GET /wide")).toMatchObject({
+    wide: { settings: { index: { gc_deletes: "24h" } } },
+  });
+});
+
+test.each(["new", "made"])(
+  "a %s data stream fails the task, though malformed documents are passed over",
+  async (age) => {
+    const topic = `stream-${age}`;
+    await server.ask(`PUT /_index_template/${topic}`, { index_patterns: [topic], data_stream: {} });
+    if (age === "made") await server.ask(`PUT /_data_stream/${topic}`);
+    await using sink = await open(topic, {}, { "behavior.on.malformed.documents": "ignore" });
+    const records = placed({ topic }, [{ key: "a", value: { "@timestamp": 1 } }]);
+    expect(await failureOf(sink.write(records))).toMatch(/^Error: .*data stream/);
+  },
+);

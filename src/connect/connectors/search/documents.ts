@@ -104,8 +104,22 @@ export function mappingOf(schema: Schema): object | undefined {
 
 export interface Mapping {
   readonly _meta?: Readonly<Record<string, unknown>>;
+  readonly _data_stream_timestamp?: { readonly enabled: boolean };
   readonly type?: string;
   readonly properties?: Readonly<Record<string, Mapping>>;
+  readonly dynamic?: string;
+  readonly dynamic_templates?: readonly unknown[];
+}
+
+/** The fields of `wanted` that `found`, as an index template has made it, leaves open: none, where it has rules for new fields.
+ *  An object that it names is left whole, for a mapping that repeats one resets its parameters. */
+export function lackingIn(found: Mapping, wanted?: Mapping): Mapping {
+  const { dynamic = "true", dynamic_templates: rules = [], properties = {} } = found;
+  if (dynamic !== "true" || rules.length > 0) return {};
+  const lacking = Object.entries(wanted?.properties ?? {}).filter(
+    ([name]) => !Object.hasOwn(properties, name.split(".")[0]),
+  );
+  return { properties: Object.fromEntries(lacking) };
 }
 
 /** The paths of days, µs and ns that the index has as dates, and so takes for ms. */

@@ -8,7 +8,14 @@ import { DataError, isStruct, kindOf, type SinkRecord } from "../../data.ts";
 import { defineSink, RetriableError, type SinkWriter } from "../../plugin.ts";
 import { isOk, isPassing, unsupported } from "../../remote.ts";
 import { Cluster } from "./cluster.ts";
-import { idOf, mappingOf, misreadDates, withoutUnavailable, type Mapping } from "./documents.ts";
+import {
+  idOf,
+  lackingIn,
+  mappingOf,
+  misreadDates,
+  withoutUnavailable,
+  type Mapping,
+} from "./documents.ts";
 import { Versions } from "./generations.ts";
 import { Overtaken, type Sent } from "./overtaken.ts";
 import { settings, type SearchContext } from "./settings.ts";
@@ -51,8 +58,10 @@ export const searchSink = defineSink({
  *  own default is a minute. */
 const deletesKept = "24h";
 
-/** In the `_meta` of an index that was made for a tombstone: the task that has its first document maps it. */
+/** In the `_meta` of a new index: the task that has its first document maps it. A mapping in the request that makes it would
+ *  go before an index template's. */
 const unmapped = "rivulet_unmapped";
+const blank = { _meta: { [unmapped]: true } };
 
 interface Item {
   readonly status: number;
@@ -142,9 +151,13 @@ class SearchWriter implements SinkWriter {
     const path = `/${encodeURIComponent(index)}`;
     const found = await this.#cluster.send(path, { method: "HEAD", expected: [400, 403, 404] });
     const body = { settings: { gc_deletes: deletesKept }, mappings };
-    // Another task may have been first; if anything else is wrong, the bulk request says it.
-    if (found.status === 404)
-      await this.#cluster.send(path, { method: "PUT", body, expected: [400] });
+    if (found.status === 404) {
+      const answer = await this.#cluster.send(path, { method: "PUT", body, expected: [400] });
+      const { error } = JSON.parse(answer.text) as Pick<Item, "error">;
+      // Another task may have been first. A bulk request would make a data stream, whose refusals look like malformed documents.
+      if (error !== undefined && error.type !== "resource_already_exists_exception")
+        throw new Error(`Cannot make the index ${index}: ${error.reason.slice(0, 300)}`);
+    }
     this.#indices.add(index);
   }
 
@@ -153,12 +166,15 @@ class SearchWriter implements SinkWriter {
     const { topic, valueSchema } = record;
     const isIgnored = config["schema.ignore"] || config["topic.schema.ignore"].includes(topic);
     const wanted = valueSchema && !isIgnored ? mappingOf(valueSchema) : undefined;
-    await this.#create(indexOf(record), wanted);
+    await this.#create(indexOf(record), wanted && blank);
     const path = `/${encodeURIComponent(indexOf(record))}/_mapping`;
     for (const [index, { mappings }] of Object.entries(await this.#mappingsAt(path))) {
+      if (mappings?._data_stream_timestamp?.enabled)
+        throw new Error(
+          `Cannot write to ${indexOf(record)}: it must be an index, got a data stream`,
+        );
       const { [unmapped]: isUnmapped, ..._meta } = mappings?._meta ?? {};
-      const request = { method: "PUT", body: { ...wanted, _meta }, expected: [400, 403] };
-      if (isUnmapped) await this.#cluster.send(path, request);
+      if (isUnmapped) await this.#putMapping(index, { ...lackingIn(mappings!, wanted), _meta });
       const fields = valueSchema ? misreadDates(valueSchema, mappings).join(", ") : "";
       if (fields === "") continue;
       this.#context.warn(
@@ -167,6 +183,16 @@ class SearchWriter implements SinkWriter {
       );
     }
     this.#mapped.add(indexOf(record));
+  }
+
+  async #putMapping(index: string, body: Mapping): Promise<void> {
+    const path = `/${encodeURIComponent(index)}/_mapping`;
+    const answer = await this.#cluster.send(path, { method: "PUT", body, expected: [400, 403] });
+    if (isOk(answer)) return;
+    this.#context.warn(
+      "mapping",
+      `The index ${index} refuses the schema's mapping, and guesses types from the documents: ${answer.text.slice(0, 300)}`,
+    );
   }
 
   /** By index; none if the user may not ask. */
@@ -183,7 +209,7 @@ class SearchWriter implements SinkWriter {
     // For a delete with a version the cluster would make the index itself.
     if (this.#context.config["write.method"] === "insert")
       for (const index of new Set(actions.map(({ record }) => indexOf(record))))
-        if (!this.#indices.has(index)) await this.#create(index, { _meta: { [unmapped]: true } });
+        if (!this.#indices.has(index)) await this.#create(index, blank);
     const body = actions.map(({ lines }) => lines).join("");
     const path = "/_bulk?filter_path=errors,items.*.status,items.*.error.type,items.*.error.reason";
     const answer = await this.#cluster.send(path, { method: "POST", body, expected: [413] });
