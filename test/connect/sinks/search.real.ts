@@ -305,3 +305,28 @@ test.each(["new", "made"])(
     expect(await failureOf(sink.write(records))).toMatch(/^Error: .*data stream/);
   },
 );
+
+test.each(["GET", "PUT"])("a user who may not %s mappings gets the schema's", async (method) => {
+  await using guard = Bun.serve({
+    port: 0,
+    hostname: "127.0.0.1",
+    async fetch(request) {
+      const { pathname, search } = new URL(request.url);
+      if (request.method === method && pathname.endsWith("/_mapping"))
+        return Response.json({ error: { type: "security_exception" } }, { status: 403 });
+      const headers = { "content-type": request.headers.get("content-type")! };
+      const body = (await request.text()) || null;
+      const answer = await fetch(server.url + pathname + search, {
+        method: request.method,
+        headers,
+        body,
+      });
+      return new Response(await answer.text(), { status: answer.status });
+    },
+  });
+  const topic = `guarded-${method.toLowerCase()}`;
+  await writeSink(searchSink, { "connection.url": guard.url.origin }, [{ topic, ...typedRow }]);
+  expect(await server.ask<object>(`GET /${topic}/_mapping`)).toMatchObject({
+    [topic]: { mappings: { properties: { total: { type: "double" } } } },
+  });
+});

@@ -147,11 +147,13 @@ class SearchWriter implements SinkWriter {
     return { record, place, lines };
   }
 
-  async #create(index: string, mappings: object | undefined): Promise<void> {
+  /** The schema's mapping goes into the request only for a user who could not add them behind an index template's. */
+  async #create(index: string, wanted: Mapping | undefined): Promise<void> {
     const path = `/${encodeURIComponent(index)}`;
     const found = await this.#cluster.send(path, { method: "HEAD", expected: [400, 403, 404] });
-    const body = { settings: { gc_deletes: deletesKept }, mappings };
     if (found.status === 404) {
+      const mappings = wanted && wanted !== blank && (await this.#mayMap(path)) ? blank : wanted;
+      const body = { settings: { gc_deletes: deletesKept }, mappings };
       const answer = await this.#cluster.send(path, { method: "PUT", body, expected: [400] });
       const { error } = JSON.parse(answer.text) as Pick<Item, "error">;
       // Another task may have been first. A bulk request would make a data stream, whose refusals look like malformed documents.
@@ -161,12 +163,22 @@ class SearchWriter implements SinkWriter {
     this.#indices.add(index);
   }
 
+  /** A cluster checks the right before it looks for the index. */
+  async #mayMap(indexPath: string): Promise<boolean> {
+    const [path, expected] = [`${indexPath}/_mapping`, [400, 403, 404]];
+    const answers = await Promise.all([
+      this.#cluster.send(path, { method: "GET", expected }),
+      this.#cluster.send(path, { method: "PUT", body: { properties: {} }, expected }),
+    ]);
+    return answers.every(({ status }) => status !== 403);
+  }
+
   async #map(record: SinkRecord): Promise<void> {
     const { config } = this.#context;
     const { topic, valueSchema } = record;
     const isIgnored = config["schema.ignore"] || config["topic.schema.ignore"].includes(topic);
     const wanted = valueSchema && !isIgnored ? mappingOf(valueSchema) : undefined;
-    await this.#create(indexOf(record), wanted && blank);
+    await this.#create(indexOf(record), wanted);
     const path = `/${encodeURIComponent(indexOf(record))}/_mapping`;
     for (const [index, { mappings }] of Object.entries(await this.#mappingsAt(path))) {
       if (mappings?._data_stream_timestamp?.enabled)
