@@ -2,6 +2,7 @@
 
 import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
+import { refusedLoginPage } from "../../edge/server/refused-login-page.ts";
 import { OidcClient } from "../../src/security/oidc-client.ts";
 import { systemWorld } from "../../src/world.ts";
 import { clientSecret, startProvider } from "./provider.ts";
@@ -149,6 +150,29 @@ test("a login whose ID token lacks the claim says that the provider must put it 
       "it has no name: set corp up to put that claim into its tokens",
     ),
   });
+});
+
+test("a browser whose login is refused gets a page with the reason and a way back", async () => {
+  await trust({ clientId: "public", claim: "name" });
+  const { url, cookie } = await begin();
+  const refusals = [
+    [url, "", 401, "not begun in this browser"],
+    [url, cookie, 401, "it has no name"],
+    [`${shop.url}/v1/session/oidc?provider=other`, "", 404, "No OIDC provider of this name"],
+  ] as const;
+  for (const [address, cookie, status, why] of refusals) {
+    const answer = await fetch(address, { headers: { cookie, accept: "text/html,*/*" } });
+    expect([answer.status, answer.headers.get("content-type")]).toEqual([
+      status,
+      "text/html; charset=utf-8",
+    ]);
+    expect(answer.headers.get("content-security-policy")).toStartWith("default-src 'none'");
+    expect(await answer.text()).toMatch(new RegExp(`${why}.*href="/console/login"`, "s"));
+  }
+});
+
+test("what a provider says is no markup on that page", () => {
+  expect(refusedLoginPage("<a href=x>")).toContain("&lt;a href=x&gt;");
 });
 
 test.each(["public", "confidential"])(
