@@ -74,9 +74,25 @@ function checkMembers(nodes: readonly VisitedNode[]): readonly CheckResult[] {
       { check: "versions", found: versions.join(", ") },
       versions.length > 1 ? ["warn", "Finish the upgrade: rivulet cluster upgrade --plan"] : null,
     ),
+    ...checkMachines(nodes),
     ...checkLoopback(nodes),
   ];
 }
+
+/** Machines are told apart by the hosts of the peer ports, so one with two names counts twice. */
+function checkMachines(nodes: readonly VisitedNode[]): readonly CheckResult[] {
+  const peers = nodes.flatMap(({ peer }) => (isPort(peer) && parseAddress(peer)) || []);
+  if (peers.length < 2) return [];
+  const machines = Map.groupBy(peers, ({ host, loopback }) => (loopback ? "localhost" : host));
+  const most = Math.max(...Array.from(machines.values(), ({ length }) => length));
+  const found = `${machines.size}, with up to ${plural(most, "node")} at one address`;
+  const advice =
+    "Nodes that share a machine fail together, and may be a partition's majority: give each its own";
+  return [resultOf({ check: "machines", found }, most > 1 ? ["warn", advice] : null)];
+}
+
+/** The nodes of the demo and of tests share a process, and have none. */
+const isPort = (peer: string | null): peer is string => peer?.startsWith("memory:") === false;
 
 /** Trying such a port tells nothing: on a member's machine, that member answers. */
 function checkLoopback(nodes: readonly VisitedNode[]): readonly CheckResult[] {
@@ -148,8 +164,7 @@ function checkPorts({ kafka, peer }: VisitedNode): Promise<readonly CheckResult[
     ],
     [
       "peer port",
-      // The nodes of the demo and of tests share a process, and have none.
-      peer?.startsWith("memory:") ? null : peer,
+      isPort(peer) ? peer : null,
       "Fine if this machine is outside the nodes' network; else see its firewall",
     ],
   ] as const;

@@ -233,6 +233,19 @@ describe("cluster add", () => {
     expect(/WARN .* on loopback at node 2\n/.test(out)).toBe(warns);
   });
 
+  test.each([
+    ["127.0.0.1 127.0.0.2 localhost", "WARN", "1"],
+    ["a.invalid a.invalid b.invalid", "WARN", "2"],
+    ["a.invalid a.invalid b.invalid c.invalid", "WARN", "3"],
+    ["a.invalid b.invalid c.invalid", "ok", "3"],
+  ])("the doctor counts the machines of peers at %s: %s", async (hosts, verdict, count) => {
+    const nodes = hosts
+      .split(" ")
+      .map((host, at) => node(at + 1, { kafka: null, http: null, peer: `${host}:${at + 1}` }));
+    const { out } = await runLine(`doctor --url ${openDoor({ nodes }).url}`);
+    expect(out).toMatch(new RegExp(`^${verdict} +cluster +machines +${count},`, "m"));
+  });
+
   test("joins through a node that is up, in a folder that no member has", async () => {
     const { url } = openDoor({ nodes: [node(1, { state: "down" }), node(3), node(4)] });
     expect((await runLine(`cluster add --url ${url}`)).out).toBe(
