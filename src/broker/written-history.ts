@@ -40,6 +40,8 @@ export interface HistoryParts {
 interface Seen {
   end: number;
   bytes: number;
+  /** It did not vote yet: a small replica is copied and promoted between two looks. */
+  wasLearner: boolean;
   readonly since: number;
 }
 
@@ -134,15 +136,16 @@ export class WrittenHistory {
   }
 
   #count(partition: Partition, second: number): void {
-    const { endWhenOpened, bytes } = partition;
-    const end = partition.replica.highWatermark;
+    const { endWhenOpened, bytes, replica } = partition;
+    const end = replica.highWatermark;
     const seen = this.#seen.get(partition) ?? {
       end: endWhenOpened,
       bytes: endWhenOpened === 0 ? 0 : bytes,
+      wasLearner: endWhenOpened === 0 && replica.identity.incarnation > 1,
       since: second,
     };
     const records = end - seen.end;
-    if (records > 0 && !isCatchingUp(partition, second - seen.since)) {
+    if (records > 0 && !seen.wasLearner && !isCatchingUp(partition, second - seen.since)) {
       const name = this.#parts.seriesOf(partition);
       // Retention may have cut more than came.
       if (name !== null)
@@ -151,6 +154,7 @@ export class WrittenHistory {
     if (!this.#seen.has(partition)) this.#seen.set(partition, seen);
     seen.end = Math.max(seen.end, end);
     seen.bytes = bytes;
+    seen.wasLearner &&= !votes(partition);
   }
 
   #seriesAt(name: string): Series | null {
@@ -163,14 +167,13 @@ export class WrittenHistory {
 }
 
 /** What it gets now was written before: to a replica that was moved here, or that comes back. */
-function isCatchingUp(
-  { isConfirmedLeader, replica, endWhenOpened }: Partition,
-  seconds: number,
-): boolean {
-  if (isConfirmedLeader) return false;
-  const { members, identity } = replica;
-  const votes = members.voters.some(({ nodeId }) => nodeId === identity.nodeId);
-  return !votes || (endWhenOpened > 0 && seconds < catchUpSeconds);
+function isCatchingUp(partition: Partition, seconds: number): boolean {
+  if (partition.isConfirmedLeader) return false;
+  return !votes(partition) || (partition.endWhenOpened > 0 && seconds < catchUpSeconds);
+}
+
+function votes({ replica: { members, identity } }: Partition): boolean {
+  return members.voters.some(({ nodeId }) => nodeId === identity.nodeId);
 }
 
 class Series {

@@ -98,6 +98,20 @@ test("what a node missed while it was down was not written when it came back", a
   expect(Math.max(...together.records)).toBeLessThan(20);
 });
 
+test("what a replica gets as it is moved was not written then, also if it votes within the second", async () => {
+  const cluster = await clusterWith(1);
+  await writeFor(cluster, 20);
+  for (const nodeId of [2, 3, 1]) {
+    const moves = [0, 1, 2].map((partition) => ({ topic: "t", partition, nodes: [nodeId] }));
+    for (const one of await cluster.until(cluster.broker(1).cluster.reassign(moves))) must(one);
+    await cluster.world.run(10_300);
+    await writeFor(cluster, 1);
+    const { written: together } = await written(cluster, nodeId, "second");
+    expect(Math.max(...together.records)).toBeLessThanOrEqual(12);
+    expect(sum(together.records.slice(-5))).toBe(6);
+  }
+});
+
 test("ten minutes are kept by second and a day by minute", async () => {
   const cluster = await clusterWith(1, 1);
   must(await cluster.until(cluster.append(1, "t", ["old"])));
