@@ -21,16 +21,19 @@ interface Definition {
 const alsoAsked = /^(topics|connection\.user(name)?|mongodb\.user|\w+\.password)$/;
 
 export function CreateConnector() {
-  const plugins =
-    useAnswer<{ class: string; type: string }[]>(connectPath(["connector-plugins"]), Infinity)
-      .value ?? [];
+  const listed = useAnswer<{ class: string; type: string }[]>(
+    connectPath(["connector-plugins"]),
+    Infinity,
+  );
+  const plugins = listed.value ?? [];
   const [chosen, choose] = useState("");
   const [values, setValues] = useState<Settings>({});
   const [more, setMore] = useState("");
   const type = chosen || plugins.at(0)?.class;
   const path = type === undefined ? null : connectPath(["connector-plugins", type, "config"]);
-  const asked = (useAnswer<Definition[]>(path, Infinity).value ?? []).filter(
-    ({ name, required }) => (required ? name !== "connector.class" : alsoAsked.test(name)),
+  const definitions = useAnswer<Definition[]>(path, Infinity);
+  const asked = (definitions.value ?? []).filter(({ name, required }) =>
+    required ? name !== "connector.class" : alsoAsked.test(name),
   );
   const given = asked.flatMap(({ name }) => (values[name] ? [[name, values[name]] as const] : []));
   const config = { "connector.class": type, ...Object.fromEntries(given), ...settingsIn(more) };
@@ -52,12 +55,13 @@ export function CreateConnector() {
         set={choose}
         options={plugins.map((one) => [one.class, `${shortClass(one.class)} (${one.type})`])}
       />
+      <Pending answer={path === null ? listed : definitions} />
       {asked.map((one) => (
         <Field
           key={one.name}
           label={one.name}
           type={one.type === "PASSWORD" ? "password" : "text"}
-          placeholder={one.documentation}
+          hint={one.documentation}
           value={values[one.name] ?? ""}
           set={(value) => setValues((before) => ({ ...before, [one.name]: value }))}
         />

@@ -28,11 +28,13 @@ interface FieldProps {
   /** Makes it a choice. */
   readonly options?: readonly (readonly [value: string, text: string])[];
   readonly placeholder?: string;
+  /** Stands below it. For sentences, which a placeholder would cut off. */
+  readonly hint?: string;
   readonly min?: number;
   readonly max?: number;
 }
 
-export function Field({ label, value, set, type = "text", options, ...rest }: FieldProps) {
+export function Field({ label, value, set, type = "text", options, hint, ...rest }: FieldProps) {
   const id = useId();
   // Preact's types take one kind of input at a time.
   const inputType = type as "text";
@@ -41,6 +43,7 @@ export function Field({ label, value, set, type = "text", options, ...rest }: Fi
     id,
     value,
     onInput,
+    "aria-describedby": hint && `${id}-hint`,
     spellcheck: false,
     autocomplete: "off",
     autocapitalize: "off",
@@ -61,6 +64,7 @@ export function Field({ label, value, set, type = "text", options, ...rest }: Fi
       ) : (
         <input {...shared} {...rest} type={inputType} step={1} />
       )}
+      {hint && <small id={`${id}-hint`}>{hint}</small>}
     </div>
   );
 }

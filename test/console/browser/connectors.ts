@@ -5,11 +5,23 @@ import { startBroker } from "../../../src/testing/index.ts";
 import { plugins } from "../../connect/rest.ts";
 import { visit } from "./visit.ts";
 
+test("the form says why it has no fields", async () => {
+  await using broker = await startBroker();
+  await using tab = await visit(broker, "connectors");
+  const json = { error_code: 403, message: "Not for you" };
+  await tab.page.route(/connector-plugins\/.*\/config/, (route) =>
+    route.fulfill({ status: 403, json }),
+  );
+  await tab.click("Create");
+  await tab.sees("dialog .problem", "Not for you");
+});
+
 test("a connector is refused, created, fails, is mended, paused and deleted", async () => {
   await using broker = await startBroker({ jobs: { plugins } });
   await using tab = await visit(broker, "connectors");
   await tab.sees(".empty", "No connector yet");
   await tab.click("Create");
+  await tab.sees("dialog small", "Names the database server, and begins the name of each topic.");
   await tab.enter({ Class: "counter (source)", name: "count", "More settings": "until=x" });
   await tab.enter({ topic: "numbers" });
   await tab.click("Create connector");
