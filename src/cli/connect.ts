@@ -105,6 +105,10 @@ export function change(verb: "pause" | "stop" | "resume" | "delete"): Run {
     const done = { pause: "Paused", stop: "Stopped", resume: "Resumed", delete: "Deleted" }[verb];
     await tell(call, { name }, `${done} ${name}`);
     if (before?.leaves) call.terminal.say(before.leaves);
+    if (verb === "delete" && before?.type === "sink")
+      call.terminal.say(
+        `Its group stays, and raises ConsumerBehind as it falls behind. Unless the sink is to go on there: rivulet groups delete ${word(`connect-${name}`)}`,
+      );
     return 0;
   };
 }

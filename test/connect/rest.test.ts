@@ -502,3 +502,14 @@ test("settings and offsets keep the digits of a long", async () => {
   for (const part of ["config", "offsets"])
     expect((await ask(`GET /connectors/long/${part}`)).text).toContain(`"${id}"`);
 });
+
+test("who deletes a sink is told how to delete its group, which works", async () => {
+  await broker.send("left", numbered(1));
+  await put("left", picky("left"));
+  await eventually(
+    () => ask("GET /v1/groups/connect-left"),
+    ({ status }) => status === 200,
+  );
+  expect((await rivulet("delete left")).err).toContain("rivulet groups delete connect-left");
+  expect((await runLine(`groups delete connect-left --url ${broker.url}`)).code).toBe(0);
+});

@@ -101,10 +101,12 @@ export function EditConnector({ name }: { readonly name: string }) {
 
 export function ChangeConnector({
   name,
+  type,
   action,
   leaves,
 }: {
   readonly name: string;
+  readonly type: string;
   readonly action: string;
   /** What its server keeps for it while it does not run. */
   readonly leaves: string | null;
@@ -131,7 +133,13 @@ export function ChangeConnector({
       "The sink gets them again, after newer records of their keys.",
       { method: "POST", path: v1(["connectors", name, "retry"]) },
     ],
-    delete: ["Delete connector", "Its topics and offsets stay.", { method: "DELETE", path: at() }],
+    delete: [
+      "Delete connector",
+      type === "sink"
+        ? `Its topics and offsets stay. Delete the group connect-${name} afterwards, or it raises an alert as it falls behind.`
+        : "Its topics and offsets stay.",
+      { method: "DELETE", path: at() },
+    ],
   };
   if (!Object.hasOwn(actions, action)) return null;
   const [title, effect, request] = actions[action]!;

@@ -153,7 +153,7 @@ export function ConnectorPage({ name }: { readonly name: string }) {
       <Pending answer={config} />
       {settings && <Lines lines={linesOf(settings).split("\n")} />}
       <Log name={name} />
-      <ChangeConnector name={name} action={param("do")} leaves={leaves} />
+      <ChangeConnector name={name} type={connector.type} action={param("do")} leaves={leaves} />
     </div>
   );
 }

@@ -165,8 +165,8 @@ export const rules: readonly Rule[] = [
       "Its consumers are gone, stuck, or slower than the writers. Nothing is lost while the records are within retention.",
     steps: [
       "Open the group in the console, which says why, or run `rivulet groups describe GROUP`.",
-      "The groups of sinks (`connect-NAME`), Streams apps, SQL queries (`sql.NAME.N`) and subscriptions never have members: do not delete them. See `rivulet connect status NAME`, `rivulet apps status NAME`, `SHOW QUERIES` in `rivulet sql`, or `rivulet subscriptions describe NAME`.",
-      "Another without members: start the application. A group that nobody needs any more: `rivulet groups delete GROUP`.",
+      "The groups of sinks (`connect-NAME`), Streams apps, SQL queries (`sql.NAME.N`) and subscriptions never have members: do not delete them while their reader exists. See `rivulet connect status NAME`, `rivulet apps status NAME`, `SHOW QUERIES` in `rivulet sql`, or `rivulet subscriptions describe NAME`.",
+      "Another without members: start the application. A group that nobody needs any more, such as that of a deleted sink or subscription: `rivulet groups delete GROUP`.",
       "One partition stands still: its consumer fails at one record. Read that application's log.",
       "All move, but slowly: add consumers, up to one for each partition.",
     ],
