@@ -31,6 +31,7 @@ import { createAcls } from "./apis/30-create-acls.ts";
 import { deleteAcls } from "./apis/31-delete-acls.ts";
 import { describeConfigs } from "./apis/32-describe-configs.ts";
 import { alterConfigs } from "./apis/33-alter-configs.ts";
+import { alterReplicaLogDirs } from "./apis/34-alter-replica-log-dirs.ts";
 import { describeLogDirs } from "./apis/35-describe-log-dirs.ts";
 import { saslAuthenticate } from "./apis/36-sasl-authenticate.ts";
 import { createPartitions } from "./apis/37-create-partitions.ts";
@@ -97,6 +98,7 @@ export const apis: readonly Api[] = [
   deleteAcls,
   describeConfigs,
   alterConfigs,
+  alterReplicaLogDirs,
   describeLogDirs,
   saslAuthenticate,
   createPartitions,

@@ -21,6 +21,7 @@ export const errorCodes = {
   invalidRequest: 42,
   transactionalIdAuthorizationFailed: 53,
   operationNotAttempted: 55,
+  logDirNotFound: 57,
   fetchSessionIdNotFound: 70,
   invalidFetchSessionEpoch: 71,
   preferredLeaderNotAvailable: 80,

@@ -69,6 +69,11 @@ export const accessTable: Readonly<
     { "describe_configs topic": 29, "describe_configs group": 30, "describe_configs cluster": 31 },
   ],
   AlterConfigs: [2, { resources }, { "alter_configs topic": 29, "alter_configs cluster": 31 }],
+  AlterReplicaLogDirs: [
+    2,
+    { dirs: [{ path: "x", topics: [{ name: "x", partitions: [0] }] }] },
+    { "alter cluster": 31 },
+  ],
   DescribeLogDirs: [4, { topics: null }, { "describe cluster": 31 }],
   CreatePartitions: [3, { topics }, { "alter topic": 29 }],
   CreateDelegationToken: [

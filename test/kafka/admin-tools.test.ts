@@ -20,6 +20,24 @@ test("kafka-reassign-partitions --verify may clear a node's throttles, and nobod
   expect(await alter(clear, set)).toMatchObject({ responses: [{ errorCode: 42 }] });
 }, 30_000);
 
+test("the rollback file of kafka-reassign-partitions may name the node's one folder", async () => {
+  await using broker = await startBroker();
+  await broker.createTopic("orders");
+  await using client = await WireClient.connect(broker.kafka);
+  const told = await client.ask({ name: "DescribeLogDirs", version: 4, body: { topics: null } });
+  const [{ logDir }] = told["results"] as { logDir: string }[];
+  const dirs = [
+    { path: logDir, topics: [{ name: "orders", partitions: [0, 99, -1] }] },
+    { path: "/other", topics: [{ name: "orders", partitions: [0] }] },
+  ];
+  const codes = (...all: number[]) => ({ partitions: all.map((errorCode) => ({ errorCode })) });
+  expect(
+    await client.ask({ name: "AlterReplicaLogDirs", version: 2, body: { dirs } }),
+  ).toMatchObject({
+    results: [codes(0, 3, 3), codes(57)],
+  });
+}, 30_000);
+
 test("who asks for a node's loggers is told of --log-level", async () => {
   await using broker = await startBroker();
   await using client = await WireClient.connect(broker.kafka);
