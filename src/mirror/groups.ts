@@ -180,29 +180,31 @@ export async function copyGroup(
   });
 }
 
-/** The source's offsets, but for those that would move the group past other records than it has read there, as after a restore of
- *  the source. A copy that is due was compared for its takeover. */
+/** The source's offsets. One that would move the group past other records than it has read there, as after a restore of the source,
+ *  is lowered to the group's own, or the copy's start. A copy that is due was compared for its takeover. */
 async function offsetsThatHold(
   parts: MirrorParts,
   here: Here,
   { group, ours }: { readonly group: Group; readonly ours: Positions },
 ): Promise<Offsets> {
   const copyOf = ({ topic }: Place) => here.copies.get(topic)!;
+  const ownOf = (one: Place) => ours.get(keyOf(one))?.offset ?? 0;
   const all = group.offsets.filter((one) => one.partition < copyOf(one).ends.length);
   const passing = all.filter((one) => {
     const { isDue, ends } = copyOf(one);
-    const own = ours.get(keyOf(one))?.offset ?? 0;
-    return !isDue && own < one.offset && own < ends[one.partition];
+    return !isDue && ownOf(one) < Math.min(one.offset, ends[one.partition]);
   });
-  const byTopic = Map.groupBy(passing, ({ topic }) => topic);
-  const others = await mapBounded([...byTopic], async ([topic, some]) => {
+  const held = new Map<Place, number>();
+  await mapBounded([...Map.groupBy(passing, ({ topic }) => topic)], async ([topic, some]) => {
     const partitions = some.map(({ partition }) => partition);
-    return (await here.areSameLogs(topic, partitions)) ? [] : some;
+    if (await here.areSameLogs(topic, partitions)) return;
+    const bounds = granted(await parts.broker.records.currentBounds(topic, partitions));
+    const starts = new Map(bounds.map((one) => [one.partition, one.logStartOffset]));
+    // Without an offset that is in the log it would begin at the end.
+    for (const one of some)
+      held.set(one, Math.min(one.offset, Math.max(ownOf(one), starts.get(one.partition)!)));
   });
-  const held = new Set(others.flat());
-  // Members keep it from moving anyway, and it must stay named where it has no offset.
-  if (held.size === 0 || (await hasMembers(parts, group))) return all;
-  return all.filter((one) => !held.has(one));
+  return all.map((one) => ({ ...one, offset: held.get(one) ?? one.offset }));
 }
 
 /** Throws non_empty_group if members would keep groups from being set to the source's offsets, and they may so skip records. */

@@ -191,7 +191,9 @@ export class Supervisor {
         awaitsMarkers,
         takesPart: true,
       });
-      const here = { copies, footholds: this.#footholds, areSameLogs: this.#comparer(copies) };
+      const doubts = new Map<string, string>();
+      const areSameLogs = this.#comparer(copies, doubts);
+      const here = { copies, footholds: this.#footholds, areSameLogs };
       const copied = await copyClients(this.#link, here, told);
       const { ahead, groupIds, isWhole } = copied;
       // What is known of a topic or a group that has failed in this round still holds.
@@ -202,21 +204,34 @@ export class Supervisor {
         const { topic, isReleased } = copies.get(one.topic)!;
         return isReleased && isWhole ? { ...one, leftIn: topic.owner!.epoch + 1 } : one;
       });
-      this.#clients = { ...copied, ahead: [...noted, ...kept] };
+      const held = Array.from(
+        doubts,
+        ([topic, why]) => `Groups are not moved on in ${topic}. ${why}`,
+      );
+      const problems = [...copied.problems, ...held.sort()];
+      this.#clients = { ...copied, problems, ahead: [...noted, ...kept] };
       this.#clientsDue = world.monotonic() + everyMs.clients;
     }
     for (const detail of this.#clients?.problems.slice(0, groupProblemsMax) ?? [])
       this.#problems.push({ topic: null, detail });
   }
 
-  /** Not by `hasLost`: a group may have read on at the source before that is known. Each partition is compared once for all groups. */
-  #comparer(copies: ReadonlyMap<string, Copy>): Here["areSameLogs"] {
+  /** Not by `hasLost`: a group may have read on at the source before that is known. Each partition is compared once for all groups.
+   *  `doubts` gets why a topic's logs are not taken for the same. */
+  #comparer(copies: ReadonlyMap<string, Copy>, doubts: Map<string, string>): Here["areSameLogs"] {
     const differing = new Map<string, Promise<boolean>>();
     return async (topic, partitions) => {
       const fresh = new Set(partitions.filter((one) => !differing.has(`${topic}/${one}`)));
       if (fresh.size > 0) {
         const ends = copies.get(topic)!.ends.map((end, at) => (fresh.has(at) ? end : 0));
-        const differs = this.#differs(topic, ends).catch(() => true);
+        const doubt = (why: string): true => {
+          doubts.set(topic, why);
+          return true;
+        };
+        const differs = this.#differs(topic, ends).then(
+          (found) => found && doubt(sourceHasLost),
+          (thrown) => doubt(refusalOf(thrown).detail),
+        );
         for (const one of fresh) differing.set(`${topic}/${one}`, differs);
       }
       const found = await Promise.all(partitions.map((one) => differing.get(`${topic}/${one}`)!));

@@ -69,6 +69,19 @@ test("a queue goes on at its oldest unfinished record after a switch, and after 
   expect(valuesOf(await lease(a))).toEqual(["d", "e"]);
 });
 
+test("a queue skips no job after a promotion though the logs could not be compared", async () => {
+  const { sites, world, a, b } = await mirrored();
+  sites.lostVerb = "compare";
+  // A partition that is empty would begin the queue here.
+  await world.until(a.broker.records.produce(produce("t", keyedBatch(["x"]), { partition: 1 })));
+  await world.run(2_000);
+  await lease(a);
+  await write(a, "c");
+  await world.run(12_000);
+  await world.until(b.mirrors.promote("m", b.endpoint));
+  expect(valuesOf(await lease(b))).toContain("c");
+});
+
 test("a queue is held back to the copy's end, and does not move back", async () => {
   const { sites, world, a, b } = await mirrored();
   sites.lostVerb = "fetch";

@@ -74,6 +74,16 @@ test.each(["wx", "wxy", "wxyz"])(
   },
 );
 
+test.each([0, 1])("a group that is new in such a copy begins at its start, %i", async (start) => {
+  const { world, a, b } = await parted({ lost: "pqr", taken: "wxyz" });
+  await expire(b, start);
+  await commit(a, 3);
+  a.isCutOff = false;
+  await world.run(12_000);
+  const { groupsAhead } = await world.until(b.mirrors.promote("m", b.endpoint));
+  expect([await committed(b), groupsAhead]).toEqual([start, []]);
+});
+
 test.each(["the target restarts", "the source is as long again"])(
   "a stopped copy claims no new records when %s",
   async (event) => {

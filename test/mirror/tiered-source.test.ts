@@ -48,6 +48,22 @@ test.each(["down", "silent"] as const)(
   },
 );
 
+test("a new group gets the copy's start while the source's store is down, and the status says why", async () => {
+  const { world, a, b, bucket } = await tieredSource();
+  await write(a, "a", "b");
+  await b.mirror(a);
+  await world.run(35_000);
+  const { mode } = bucket;
+  bucket.mode = "down";
+  await commit(a, 1);
+  await world.run(12_000);
+  expect(await committed(b)).toBe(0);
+  expect(b.mirrors.list()[0].problems[0].detail).toContain("Groups are not moved on in t");
+  bucket.mode = mode;
+  await world.run(12_000);
+  expect([await committed(b), b.mirrors.list()[0].problems]).toEqual([1, []]);
+});
+
 test("a silent store holds an answer up once, however many partitions it has", async () => {
   const { world, a, b, bucket } = await tieredSource();
   const partitions = [...Array(64).keys()];
