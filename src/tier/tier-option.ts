@@ -20,8 +20,11 @@ export function parseTier(values: readonly string[], env: Environment): TierOpti
   const byUrl = new Map<string, ObjectStore>();
   for (const value of values) {
     const [, region = "", url] = /^(?:([\w.-]+)=)?(.*)$/s.exec(value)!;
-    const store = byUrl.get(url) ?? parseBucket(url, env, "--tier");
-    byUrl.set(url, store);
+    const place = parsePlace(url, env, "--tier");
+    // However it is spelled: with two stores of one bucket a node would take itself for a copy (claim.ts).
+    const { href } = new URL(`${place.url}/${place.prefix}`);
+    const store = byUrl.get(href) ?? new S3Store(place);
+    byUrl.set(href, store);
     if (stores.has(region))
       throw invalid("--tier", `two buckets are given for ${region || "all regions"}`);
     stores.set(region, store);
@@ -31,11 +34,15 @@ export function parseTier(values: readonly string[], env: Environment): TierOpti
 
 /** One bucket, without a region before it. `subject` names the value in messages. Throws Fault invalid_config. */
 export function parseBucket(url: string, env: Environment, subject: string): S3Store {
+  return new S3Store(parsePlace(url, env, subject));
+}
+
+function parsePlace(url: string, env: Environment, subject: string): S3Place {
   const found = form.exec(url);
   // The value is not repeated: it may hold a secret.
   if (found === null) throw invalid(subject, "s3://BUCKET[/PREFIX][?endpoint=URL] is wanted");
   const [, bucket, path, query] = found;
-  return new S3Store(placeOf({ bucket, path, subject }, new URLSearchParams(query), env));
+  return placeOf({ bucket, path, subject }, new URLSearchParams(query), env);
 }
 
 function placeOf(
@@ -58,6 +65,8 @@ function placeOf(
   if (!/^https?:\/\/[^@?#]+$/.test(endpoint) || !URL.canParse(endpoint))
     throw invalid(subject, "the endpoint must be http(s)://HOST[:PORT]");
   const owner = query.get("credentials") ?? "AWS";
+  if (!/^[\w.-]*$/.test(owner))
+    throw invalid(subject, "credentials must be a name, as EU for the variable EU_ACCESS_KEY_ID");
   const [accessKeyId, secretAccessKey] = ["ACCESS_KEY_ID", "SECRET_ACCESS_KEY"].map((suffix) => {
     const value = variable(`${owner}_${suffix}`) ?? "";
     if (value === "") throw invalid(subject, `${owner}_${suffix} is not set in the environment`);

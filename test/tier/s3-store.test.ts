@@ -24,6 +24,7 @@ test.each([
   [["s3://a?style=dns"], "style must"],
   [["s3://a?style=virtual&endpoint=http://127.0.0.1:9"], "not an address"],
   [["s3://a?credentials=EU"], "EU_ACCESS_KEY_ID"],
+  [["s3://a?credentials=id:secret"], "--tier: credentials must"],
 ])("--tier %j is refused", (values, why) => {
   expect(() => parseTier(values, env)).toThrow(why);
 });
@@ -32,6 +33,15 @@ test("regions that name the same bucket get one store", () => {
   const { stores } = parseTier(["s3://a", "eu=s3://a", "us=s3://a?endpoint=http://us"], env);
   expect(stores.get("eu")).toBe(stores.get(""));
   expect(stores.get("us")).not.toBe(stores.get("")!);
+});
+
+test.each([
+  ["s3://a/b", "s3://a/b/"],
+  ["s3://a?endpoint=http://s3&region=auto", "s3://a?region=auto&endpoint=http://S3:80/"],
+  ["s3://a", "s3://a?credentials=AWS&style=path"],
+])("%s and %s are one store, or the node would take itself for a copy", (eu, us) => {
+  const { stores } = parseTier([`eu=${eu}`, `us=${us}`], env);
+  expect(stores.get("eu")).toBe(stores.get("us"));
 });
 
 test("a read is signed, and asks for a range below the prefix", async () => {
