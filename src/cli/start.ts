@@ -8,6 +8,7 @@ import { parseAddress, type Address } from "../address.ts";
 import { labelWarnings } from "../cluster/placement-faults.ts";
 import { isThere } from "../file-presence.ts";
 import { identityFile } from "../node/data-folder.ts";
+import { unexpectedLog } from "../node/limited-logs.ts";
 import { createLog, type Log } from "../node/logs.ts";
 import { startNode, type NodeOptions, type RunningNode } from "../node/node.ts";
 import { watchMemory } from "../node/memory-watch.ts";
@@ -45,7 +46,7 @@ export async function start(call: Invocation): Promise<number> {
       terminal.say(line.slice(0, -1));
     },
   });
-  reportUnexpected((cause) => log.write("error", "Unexpected error", { cause }));
+  reportUnexpected(unexpectedLog(log, systemWorld));
   if (options.nodes > 1)
     return await (await import("./start-machine.ts")).startMachine({ ...call, log, format });
   if (isThere(identityFile(join(options.data, "1"))) && !isThere(identityFile(options.data)))

@@ -17,7 +17,7 @@ import { NodeJobs, type OwnPort } from "./jobs.ts";
 import type { KafkaPort } from "./kafka-port.ts";
 import { rememberPort } from "./known-kafka-port.ts";
 import { lazyParts } from "./lazy-parts.ts";
-import { answerLog } from "./answer-log.ts";
+import { answerLog } from "./limited-logs.ts";
 import { silentLog } from "./logs.ts";
 import { ownPortsAt } from "./member-ports.ts";
 import { NodeMonitoring } from "./monitoring.ts";

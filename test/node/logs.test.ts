@@ -1,7 +1,7 @@
 // Log lines for people and for programs.
 
 import { expect, test } from "bun:test";
-import { answerLog } from "../../src/node/answer-log.ts";
+import { answerLog, unexpectedLog } from "../../src/node/limited-logs.ts";
 import { createLog, type LogLevel } from "../../src/node/logs.ts";
 import { systemWorld } from "../../src/world.ts";
 
@@ -65,4 +65,11 @@ test.each([
   now = 60_000;
   write({ ...line, level: "warn" });
   expect(JSON.parse(lines[count + 1]).unlogged).toBe(unlogged);
+});
+
+test("a loop that fails again and again fills 100 lines a minute", () => {
+  const { lines, log } = logged("json");
+  const report = unexpectedLog(log, { ...world, monotonic: () => 0 });
+  for (let i = 0; i < 150; i++) report(new Error("planted"));
+  expect(lines).toHaveLength(100);
 });
