@@ -30,11 +30,13 @@ test("the rollback file of kafka-reassign-partitions may name the node's one fol
     { path: logDir, topics: [{ name: "orders", partitions: [0, 99, -1] }] },
     { path: "/other", topics: [{ name: "orders", partitions: [0] }] },
   ];
-  const codes = (...all: number[]) => ({ partitions: all.map((errorCode) => ({ errorCode })) });
+  const results = [[0, 3, 3], [57]].map((codes) => ({
+    partitions: codes.map((errorCode) => ({ errorCode })),
+  }));
   expect(
     await client.ask({ name: "AlterReplicaLogDirs", version: 2, body: { dirs } }),
   ).toMatchObject({
-    results: [codes(0, 3, 3), codes(57)],
+    results,
   });
 }, 30_000);
 

@@ -307,7 +307,7 @@ test.each(["new", "made"])(
 );
 
 test.each(["GET", "PUT"])("a user who may not %s mappings gets the schema's", async (method) => {
-  await using guard = Bun.serve({
+  using guard = Bun.serve({
     port: 0,
     hostname: "127.0.0.1",
     async fetch(request) {
