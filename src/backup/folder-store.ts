@@ -60,7 +60,7 @@ export class FolderStore implements CreatingStore {
   async #write(key: string, bytes: Uint8Array): Promise<void> {
     const path = join(this.name, key);
     const draft = `${path}.${randomBytes(8).toString("hex")}.tmp`;
-    await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+    const first = await mkdir(dirname(path), { recursive: true, mode: 0o700 });
     try {
       await using file = await open(draft, "wx", 0o600);
       await file.writeFile(bytes);
@@ -70,10 +70,12 @@ export class FolderStore implements CreatingStore {
       await rm(draft, { force: true });
     }
     // Each folder on the way may be new.
+    const last =
+      first !== undefined && first.length <= this.name.length ? dirname(first) : this.name;
     for (let folder = dirname(path); ; folder = dirname(folder)) {
-      await using handle = await open(folder);
-      await handle.sync().catch(unlessUnsupported);
-      if (folder === this.name) return;
+      await using handle = await open(folder).catch(unlessClosed);
+      await handle?.sync().catch(unlessUnsupported);
+      if (folder === last) return;
     }
   }
 }
@@ -90,6 +92,12 @@ async function linkOrRename(draft: string, path: string): Promise<void> {
 
 function unlessUnsupported(thrown: unknown): void {
   if (!unsupported.has(codeOf(thrown))) throw thrown;
+}
+
+/** One that takes backups need not be open to reading. */
+function unlessClosed(thrown: unknown): null {
+  if (codeOf(thrown) !== "EACCES") throw thrown;
+  return null;
 }
 
 const codeOf = (thrown: unknown): unknown => (thrown as { code?: unknown }).code;

@@ -4,11 +4,11 @@
 //   DIR/machine           their machine's name, unless --machine gives one: host names repeat, and change with a container
 //   DIR/cluster-secret    by which they join each other, where keys are on and nothing else lets them
 
-import { mkdirSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { addressText, parseAddress } from "../address.ts";
 import { isThere } from "../file-presence.ts";
+import { makeFolders } from "../journal/file-sync.ts";
 import { authorityFile, identityFile, readOrNull, writeSecret } from "../node/data-folder.ts";
 import type { Options } from "../options/table.ts";
 import { systemWorld } from "../world.ts";
@@ -45,7 +45,7 @@ export class MachineNodes {
       secretOption(call, "clusterSecret") ?? secretOption(call, "invite") ?? options.peerTlsCert;
     const needsSecret =
       proof === null && (isSecure || (auth !== undefined && call.options.peer === null));
-    mkdirSync(options.data, { recursive: true });
+    makeFolders(options.data);
     const host = hostname()
       .replaceAll(/[^\w.-]/g, "")
       .slice(0, 50);

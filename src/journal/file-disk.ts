@@ -16,6 +16,7 @@ import type { SlabPool } from "../bytes/slab.ts";
 import { Fault } from "../errors.ts";
 import { throwUnlessAbsent } from "../file-presence.ts";
 import { limits } from "../limits.ts";
+import { syncName } from "./file-sync.ts";
 import { markNumber } from "./seal-mark.ts";
 import { walNumber } from "./wal.ts";
 import { WorkerPort } from "./worker-port.ts";
@@ -75,7 +76,7 @@ export class FileDisk implements Disk {
 
   async list(): Promise<readonly FoundFile[]> {
     const { dir } = this.#options;
-    await fs.promises.mkdir(dir, { recursive: true });
+    if ((await fs.promises.mkdir(dir, { recursive: true })) !== undefined) syncName(dir);
     const names = (await readdir(dir)).sort();
     const hasLostBallast =
       names.some((name) => walNumber(name) !== null) && !(await isWritten(join(dir, ballast.name)));

@@ -3,12 +3,21 @@
 // macOS keeps what fsync() was given in the drive's own memory; F_FULLFSYNC empties that. Deno asks for it by itself (Rust's
 // standard library does), Bun does not, so it is called here. Not every file system there knows it: then fsync() must do.
 
-import { closeSync, fsync, fsyncSync, fdatasyncSync, openSync } from "node:fs";
+import { closeSync, fsync, fsyncSync, fdatasyncSync, mkdirSync, openSync } from "node:fs";
 import { createRequire } from "node:module";
+import { dirname, resolve } from "node:path";
 import process from "node:process";
 import { promisify } from "node:util";
 
 const fullFsync = 51;
+const unsyncable = new Set<unknown>([
+  "EACCES",
+  "EPERM",
+  "EINVAL",
+  "ENOSYS",
+  "ENOTSUP",
+  "EOPNOTSUPP",
+]);
 
 type Fcntl = (fd: number, command: number) => number;
 
@@ -44,6 +53,24 @@ export function syncFolder(dir: string): void {
     if (!syncedFully(fd)) fsyncSync(fd);
   } finally {
     closeSync(fd);
+  }
+}
+
+/** Makes what is missing of the path, and syncs the new names: a power cut may take one with all that was synced below it. */
+export function makeFolders(dir: string, mode = 0o777): void {
+  const first = mkdirSync(resolve(dir), { recursive: true, mode });
+  if (first === undefined) return;
+  const made = [resolve(dir)];
+  while (made[0].length > first.length) made.unshift(dirname(made[0]));
+  for (const folder of made) syncName(folder);
+}
+
+/** Syncs the folder that has the path, where that can be done: it may be closed to reading, or on a share that syncs none. */
+export function syncName(path: string): void {
+  try {
+    syncFolder(dirname(path));
+  } catch (error) {
+    if (!unsyncable.has((error as NodeJS.ErrnoException).code)) throw error;
   }
 }
 

@@ -5,17 +5,10 @@
 //
 // Promise: two processes, or two nodes in one process, never hold the same folder. Left to others: what is in it.
 
-import {
-  accessSync,
-  constants,
-  mkdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { accessSync, constants, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Fault, messageOf } from "../errors.ts";
+import { makeFolders } from "./file-sync.ts";
 import { lockFile } from "./lock-file.ts";
 import { openSqlite, type Connection } from "./sqlite.ts";
 
@@ -98,7 +91,7 @@ function letGo(connection: Connection): void {
 
 /** Asks for the right to write before SQLite does, which says no more than a number. */
 function makeFolder(dir: string): void {
-  attempt(`make the data folder ${dir}`, () => mkdirSync(dir, { recursive: true, mode: 0o700 }));
+  attempt(`make the data folder ${dir}`, () => makeFolders(dir, 0o700));
   attempt(`write to the data folder ${dir}`, () => accessSync(dir, constants.W_OK));
 }
 

@@ -5,7 +5,7 @@
 // Promise: a single node's journal that can be opened is left as it is, unless a run has found a state lost in it
 // (journal/state-copies.ts), and so are the learners of a voter that can start with them; where each partition's records end is written to the log.
 
-import { mkdirSync, readFileSync, rmSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Broker } from "../broker/broker.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
@@ -28,6 +28,7 @@ import { partsOf, partsToStore } from "../consensus/state-parts.ts";
 import { Fault, isDamaged } from "../errors.ts";
 import { openCatalogue } from "../journal/catalogue.ts";
 import { segmentsName } from "../journal/disk.ts";
+import { makeFolders } from "../journal/file-sync.ts";
 import { openFlatFile } from "../journal/flat-file.ts";
 import { absentSegments, noteAbsent, setAsideGivenUp } from "../journal/given-up-segments.ts";
 import type { Journal } from "../journal/journal.ts";
@@ -260,7 +261,7 @@ async function salvageLogs(
   const isKept = (logId: string): boolean => parts.only?.emptied?.has(logId) !== true;
   const partitionOf = (logId: string) => (places.has(logId) ? nameOf(places.get(logId)!) : logId);
   const [segments, cataloguePath] = [join(folder, segmentsName), join(folder, "catalogue.db")];
-  mkdirSync(segments, { recursive: true });
+  makeFolders(segments);
   const lastCatalogue = openCatalogue(cataloguePath);
   setAsideGivenUp(segments, lastCatalogue).forEach(tellJournalEvents(log).onSetAside);
   const absent = absentSegments(segments, lastCatalogue);

@@ -7,11 +7,12 @@
 // A node that has ca.key signs for itself; the others ask over the peer port and prove who they are by their node key, so
 // an expired certificate locks nobody out. Promise: renewed with 30 of 90 days left, and when the node has a new name.
 
-import { mkdirSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { ClusterState } from "../cluster/cluster-state.ts";
 import { Fault, refusalOf, refuse, type Refusal } from "../errors.ts";
 import { isThere } from "../file-presence.ts";
+import { makeFolders } from "../journal/file-sync.ts";
 import { loadLate } from "../late-load.ts";
 import { fingerprintOf, hasNames, nodeSubject, pairFault, validityOf } from "../tls/certificate.ts";
 import { invitationRefusal } from "../tls/invitation.ts";
@@ -92,7 +93,7 @@ export class ClusterTls implements PeerTls {
   async open(member: Member): Promise<void> {
     this.#member = member;
     this.#checkedAt = -Infinity;
-    mkdirSync(this.#folder, { recursive: true });
+    makeFolders(this.#folder);
     if (this.ca === "") await this.#makeAuthority(member);
     const caFile = authorityFile(this.#needs.dir);
     if (readOrNull(caFile) !== this.ca) writeWhole(this.#folder, caFile, this.ca);

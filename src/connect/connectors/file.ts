@@ -4,9 +4,10 @@
 
 import { Buffer } from "node:buffer";
 import type { Stats } from "node:fs";
-import { appendFile, mkdir, open, stat, type FileHandle } from "node:fs/promises";
+import { appendFile, open, stat, type FileHandle } from "node:fs/promises";
 import { dirname } from "node:path";
 import { crc32 } from "node:zlib";
+import { makeFolders, syncName } from "../../journal/file-sync.ts";
 import { int, text } from "../config.ts";
 import { converterOf } from "../converters/converter.ts";
 import { defineSink, defineSource, pause } from "../plugin.ts";
@@ -130,16 +131,19 @@ export const fileSink = defineSink({
   plan: () => 1,
   async open(context) {
     const path = context.file(context.config.file);
-    await mkdir(dirname(path), { recursive: true });
+    makeFolders(dirname(path));
     const json = await converterOf("value", {});
     if (await endsAmidLine(path)) await appendFile(path, "\n");
     const handle = await open(path, "a");
+    let isNameSynced = false;
     let isSynced = true;
     return {
       async write(records) {
         const lines = records.map(({ topic, value, valueSchema: schema }) =>
           typeof value === "string" ? value : (json.encode(topic, schema, value) as string | null),
         );
+        if (!isNameSynced) syncName(path);
+        isNameSynced = true;
         isSynced = false;
         await handle.appendFile(lines.map((line) => `${line}\n`).join(""));
       },
