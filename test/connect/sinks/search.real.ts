@@ -278,6 +278,35 @@ test("an index template's rules for new fields go before the schema", async () =
   });
 });
 
+test.each([
+  ["rules", { dynamic_templates: [{ ips: { match: "*_ip", mapping: { type: "ip" } } }] }],
+  ["object", { properties: { inner: { properties: { sku: { type: "keyword" } } } } }],
+  ["strict", { dynamic: "strict" }],
+  ["static", { dynamic: false }],
+])("the schema maps what an index template leaves open: %s", async (kind, mappings) => {
+  const topic = `open-${kind}`;
+  await server.ask(`PUT /_index_template/${topic}`, {
+    index_patterns: [topic],
+    template: { mappings },
+  });
+  const inner = structSchema("inner", [
+    ["price", { type: "float64" }],
+    ["at", { type: "int64", name: "org.apache.kafka.connect.data.Timestamp" }],
+    ["note", { type: "string" }],
+  ]);
+  const valueSchema = structSchema("outer", [["inner", inner]]);
+  const records = ["2020-01-01", "no date"].map((note) => ({
+    topic,
+    valueSchema,
+    value: { inner: { price: 10, at: 1, note } },
+  }));
+  await writeSink(searchSink, connection, records);
+  const properties = { price: { type: "double" }, at: { type: "date" }, note: { type: "text" } };
+  expect(await server.ask<object>(`GET /${topic}/_mapping`)).toMatchObject({
+    [topic]: { mappings: { properties: { inner: { properties } } } },
+  });
+});
+
 test("a mapping that is refused leaves a warning, and the index still remembers deletes", async () => {
   const text = { type: "string", optional: true } as const;
   const names = Array.from({ length: 600 }, (_, at) => `f${at}`);

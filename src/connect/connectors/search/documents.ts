@@ -111,15 +111,28 @@ export interface Mapping {
   readonly dynamic_templates?: readonly unknown[];
 }
 
-/** The fields of `wanted` that `found`, as an index template has made it, leaves open: none, where it has rules for new fields.
- *  An object that it names is left whole, for a mapping that repeats one resets its parameters. */
+/** The fields of `wanted` that `found`, as an index template has made it, leaves open. Those that one of its rules may take become
+ *  rules behind its own. So do those of an object that it names, for a mapping that repeats one resets its parameters. */
 export function lackingIn(found: Mapping, wanted?: Mapping): Mapping {
   const { dynamic = "true", dynamic_templates: rules = [], properties = {} } = found;
-  if (dynamic !== "true" || rules.length > 0) return {};
-  const lacking = Object.entries(wanted?.properties ?? {}).filter(
-    ([name]) => !Object.hasOwn(properties, name.split(".")[0]),
+  const isOpen = dynamic === "true" ? rules.length === 0 : Object.keys(properties).length === 0;
+  const isFree = (name: string) => isOpen && !Object.hasOwn(properties, name.split(".")[0]);
+  const fields = Object.entries(wanted?.properties ?? {});
+  const added = fields.flatMap(([name, field]) => (isFree(name) ? [] : rulesOf(name, field)));
+  return {
+    properties: Object.fromEntries(fields.filter(([name]) => isFree(name))),
+    ...(added.length > 0 && { dynamic_templates: [...rules, ...added] }),
+  };
+}
+
+/** One for each leaf. A star would match other fields too. */
+function rulesOf(path: string, mapping: Mapping | undefined): object[] {
+  if (mapping === undefined || path.includes("*")) return [];
+  if (mapping.properties === undefined)
+    return [{ [`rivulet:${path}`]: { path_match: path, mapping } }];
+  return Object.entries(mapping.properties).flatMap(([name, field]) =>
+    rulesOf(`${path}.${name}`, field),
   );
-  return { properties: Object.fromEntries(lacking) };
 }
 
 /** The paths of days, µs and ns that the index has as dates, and so takes for ms. */
