@@ -59,9 +59,9 @@ export class LongPoll implements Member {
 
   async #among<T>(answer: () => Promise<T>, also?: () => Refusal | null): Promise<T> {
     const { services, context } = this.#call;
-    const { waiters, security, steps } = services;
-    const unwatch =
-      security.mode === "off" ? null : this.#call.watch(() => this.#early?.abort(), also);
+    const { waiters, steps } = services;
+    // With auth off too: the node may begin to send callers away (src/security/disk-hold.ts).
+    const unwatch = this.#call.watch(() => this.#early?.abort(), also);
     const { heavy } = context;
     // One that waits no longer is at work again: a crowd must not begin faster than those end whom it pushes out.
     const atWork = (): void => heavy?.turn.weigh(heavy.bytes);
@@ -81,7 +81,7 @@ export class LongPoll implements Member {
       return answered;
     } finally {
       if (heavy !== null) this.signal.removeEventListener("abort", atWork);
-      unwatch?.();
+      unwatch();
       waiters.leave(this);
     }
   }

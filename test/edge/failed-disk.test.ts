@@ -12,6 +12,7 @@ import { startCluster } from "../../src/testing/index.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { must } from "../broker/harness.ts";
 import { runLine } from "../cli/memory-terminal.ts";
+import { loadShares } from "../shares/queue.ts";
 import { until } from "../world/real-time.ts";
 
 function holdBy(security: Security, cluster: DiskHoldParts["cluster"]): void {
@@ -59,6 +60,33 @@ test("HTTP is served until the node has missed a change, and tails end then", as
   await world.run(20_000);
   expect(await statuses()).toEqual([503, 503, 503, 200]);
 }, 30_000);
+
+test.each([
+  ["a read", "/v1/topics/t/records?waitMs=25000", undefined],
+  ["a poll", "/v1/groups/g/poll", { topics: ["t"], waitMs: 25_000 }],
+  ["a lease", "/v1/groups/q/lease", { topics: ["t"], waitMs: 25_000 }],
+])(
+  "%s that waits is sent away with the others, also with auth off",
+  async (_, path, body) => {
+    const cluster = await BrokerCluster.of(3);
+    const { world } = cluster;
+    const { broker, slabs } = cluster.node(2);
+    must(await cluster.until(broker.topics.create({ name: "t" })));
+    await loadShares();
+    const security = new Security({ world });
+    const door = createDoor({ broker, slabs, world, options: { security } });
+    const headers = { "content-type": "application/json" };
+    const init = body && { method: "POST", headers, body: JSON.stringify(body) };
+    const answer = door.fetch(new Request(`http://localhost${path}`, init));
+    await world.run(3_000);
+    const late = refuse("request_timed_out", "No majority");
+    holdBy(security, { mayFallBehind: () => true, catchUp: async () => late, nodes: () => [] });
+    const since = world.monotonic();
+    expect((await cluster.until(answer)).status).toBe(503);
+    expect(world.monotonic() - since).toBeLessThan(3_000);
+  },
+  30_000,
+);
 
 test("a node that sends callers away is not ready for reads, and can be asked for a recovery", async () => {
   const cluster = await BrokerCluster.of(3);
