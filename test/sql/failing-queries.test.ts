@@ -46,6 +46,17 @@ test("so does a view of a stream whose query fails", async () => {
   expect(await answered(sql, warns)).toMatch(/CSAS_TINY.*Cannot process/);
 }, 120_000);
 
+test("a view whose topic was made anew is not promised to go on by itself", async () => {
+  await using broker = await startBroker();
+  const sql = sqlAt(broker.url);
+  await sql.rows(`${orders} CREATE ${view} INSERT INTO orders VALUES ('a', 1)`);
+  await sql.until(select, [[1]]);
+  await fetch(`${broker.url}/v1/topics/orders`, { method: "DELETE" });
+  await broker.createTopic("orders");
+  const told = await answered(sql, (text) => text.includes("dropped and made again"));
+  expect(told).toContain("Unless it must be made again, it goes on by itself");
+}, 120_000);
+
 test("a view whose query has not started is not ready, rather than unknown (ksql 6249)", async () => {
   await using broker = await startBroker();
   const sql = sqlAt(broker.url);

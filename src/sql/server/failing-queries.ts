@@ -37,7 +37,7 @@ export async function warningOfFailure(
   const cure =
     principal === anonymous.principal && parts.owner.principal !== principal
       ? `It runs as ${principal}: to give it your rights, ${remake}`
-      : "It goes on by itself once that is mended";
+      : "Unless it must be made again, it goes on by itself once that is mended";
   return `These rows may be old: the query ${config.id} fails (${why}). ${cure}`;
 }
 
