@@ -311,7 +311,7 @@ export const rules: readonly Rule[] = [
     forSeconds: 10 * minutes,
     summary: "A node refuses {value}% of the batches that it is sent",
     meaning:
-      "Most often a writer sends what its topic does not take: too large, against its schema, or on a condition that does not hold.",
+      "Most often a writer sends what its topic does not take: too large, against its schema, or on a condition that does not hold. At a quiet node a single refusal makes this pending for five minutes; it fires only if refusals go on.",
     steps: [
       "`rivulet_topic_appends_refused_total` in /metrics names the topic.",
       "Each refusal tells its writer why: read that application's log.",
