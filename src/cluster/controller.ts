@@ -476,6 +476,8 @@ export class Controller implements StateMachine {
       (this.#state.nodes.get(nodeId)?.controllerIncarnation ?? 0) >= incarnation ||
       this.#state.removedNodes.has(nodeId);
     if (replica === "known" && (incarnation === 1 || here())) return;
+    // Its join broke off, and the others may still be starting.
+    if (replica === "known") return unlessAborted(this.#catchUp(access, "new"), access.overtaken);
     if (await this.#conditions.until(here, world, deadline - world.monotonic())) return;
     const why = barrier.ok ? "its metadata does not name this node" : barrier.detail;
     const detail = `Cannot join: nothing was heard of the cluster for ${waitMs} ms (${why})`;
