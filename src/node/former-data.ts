@@ -12,7 +12,7 @@ import { dirname, join } from "node:path";
 import { Fault } from "../errors.ts";
 import { isThere } from "../file-presence.ts";
 import { ballastName, segmentsName } from "../journal/disk.ts";
-import { syncFile, syncFolder } from "../journal/file-sync.ts";
+import { makeFolders, syncFile, syncFolder } from "../journal/file-sync.ts";
 import { walNumber } from "../journal/wal.ts";
 import {
   identityFile,
@@ -51,7 +51,7 @@ function setAside(dir: string, now: number, fill: (kept: string) => void): strin
   if (!hasJournal(dir)) return null;
   const kept = join(dir, "set-aside", new Date(now).toISOString().replaceAll(/[:.]/g, "-"));
   try {
-    mkdirSync(kept, { recursive: true });
+    makeFolders(kept);
     if (isThere(identityFile(dir))) copyDurably(identityFile(dir), identityFile(kept));
     fill(kept);
     for (const folder of [kept, dirname(kept)]) syncFolder(folder);

@@ -56,3 +56,14 @@ test.if(canTrace)("a first backup syncs the name of its folder", () => {
     await new FolderStore(root + "/a/backups").create("key", new Uint8Array(1))`);
   expect(names).toEqual({ a: "later", "a/backups": "later" });
 });
+
+test.if(canTrace)("the folder that a journal is set aside in has its name synced before", () => {
+  const names = namesMadeBy(`
+    const { setFormerAside } = await import(${source("src/node/former-data.ts")});
+    await Bun.write(root + "/journal/wal-0000000001", "x");
+    setFormerAside(root, 0)`);
+  expect(names).toMatchObject({
+    "set-aside": "first",
+    "set-aside/1970-01-01T00-00-00-000Z": "first",
+  });
+});
