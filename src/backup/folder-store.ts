@@ -41,8 +41,11 @@ export class FolderStore implements CreatingStore {
     return found;
   }
 
+  /** Synced: a power cut would bring a manifest back, and not its objects. */
   async delete(key: string): Promise<void> {
-    await rm(join(this.name, key), { force: true });
+    const path = join(this.name, key);
+    await rm(path, { force: true });
+    await syncFolder(dirname(path)).catch(unlessMissing);
   }
 
   /** `prefix`: a folder. All in one page. */
@@ -73,11 +76,15 @@ export class FolderStore implements CreatingStore {
     const last =
       first !== undefined && first.length <= this.name.length ? dirname(first) : this.name;
     for (let folder = dirname(path); ; folder = dirname(folder)) {
-      await using handle = await open(folder).catch(unlessClosed);
-      await handle?.sync().catch(unlessUnsupported);
+      await syncFolder(folder);
       if (folder === last) return;
     }
   }
+}
+
+async function syncFolder(folder: string): Promise<void> {
+  await using handle = await open(folder).catch(unlessClosed);
+  await handle?.sync().catch(unlessUnsupported);
 }
 
 /** Unlike a rename, a link fails where the name is taken. */
@@ -92,6 +99,10 @@ async function linkOrRename(draft: string, path: string): Promise<void> {
 
 function unlessUnsupported(thrown: unknown): void {
   if (!unsupported.has(codeOf(thrown))) throw thrown;
+}
+
+function unlessMissing(thrown: unknown): void {
+  if (codeOf(thrown) !== "ENOENT") throw thrown;
 }
 
 /** One that takes backups need not be open to reading. */

@@ -88,6 +88,22 @@ test("a folder without hard links, as on a USB disk or a share, takes backups", 
   expect(await verified(folder)).toContain("1 backup, nothing is damaged");
 });
 
+test("prune syncs the deletion of a manifest before it deletes an object", async () => {
+  using folder = newFolder();
+  await a.backUp(folder);
+  await a.run(`backup ${folder.path} --full`);
+  const { open } = files;
+  const objectsAtSync: number[] = [];
+  const before = folder.objects().length;
+  using _ = spyOn(files, "open").mockImplementation((path, ...rest) => {
+    if (path === join(folder.path, "backups")) objectsAtSync.push(folder.objects().length);
+    return open(path, ...rest);
+  });
+  await a.run(`backup prune ${folder.path} --keep 0s`);
+  expect(folder.objects().length).toBeLessThan(before);
+  expect(objectsAtSync).toEqual([before]);
+});
+
 function flip(path: string, at: number): void {
   const bytes = readFileSync(path);
   bytes[at] ^= 1;
