@@ -307,6 +307,16 @@ test.each([
   });
 });
 
+test("an index whose template maps nothing, by enabled=false, takes documents", async () => {
+  await server.ask("PUT /_index_template/stored", {
+    index_patterns: ["stored"],
+    template: { mappings: { enabled: false } },
+  });
+  await using sink = await open("stored");
+  await sink.write(placed({ topic: "stored" }, [{ ...typedRow, key: "a" }]));
+  expect(Object.keys(await server.documents("stored"))).toEqual(["a"]);
+});
+
 test("a mapping that is refused leaves a warning, and the index still remembers deletes", async () => {
   const text = { type: "string", optional: true } as const;
   const names = Array.from({ length: 600 }, (_, at) => `f${at}`);

@@ -107,6 +107,7 @@ export interface Mapping {
   readonly _data_stream_timestamp?: { readonly enabled: boolean };
   readonly type?: string;
   readonly properties?: Readonly<Record<string, Mapping>>;
+  readonly enabled?: boolean;
   readonly dynamic?: string;
   readonly dynamic_templates?: readonly unknown[];
 }
@@ -114,6 +115,8 @@ export interface Mapping {
 /** The fields of `wanted` that `found`, as an index template has made it, leaves open. Those that one of its rules may take become
  *  rules behind its own. So do those of an object that it names, for a mapping that repeats one resets its parameters. */
 export function lackingIn(found: Mapping, wanted?: Mapping): Mapping {
+  // Such an index only stores. To a mapping that does not say so again it answers 500, which is waited out for ever.
+  if (found.enabled === false) return { enabled: false };
   const { dynamic = "true", dynamic_templates: rules = [], properties = {} } = found;
   const isOpen = dynamic === "true" ? rules.length === 0 : Object.keys(properties).length === 0;
   const isFree = (name: string) => isOpen && !Object.hasOwn(properties, name.split(".")[0]);
