@@ -131,10 +131,11 @@ function faultsOf(status: MaintenanceStatus): readonly string[] {
   ];
 }
 
-/** A node of version 0.1 tells none. */
+/** A node of version 0.1 tells none. `rest`: what shows those that are left out. */
 export function obstacleLines(
   { obstacles = [] }: Partial<MaintenanceStatus>,
   kind: Obstacle["kind"],
+  rest = "--json",
 ): readonly string[] {
   const all = obstacles.filter((one) => one.kind === kind);
   const lines = all.slice(0, shownMax).map(({ topic, partitions, detail }) => {
@@ -144,7 +145,7 @@ export function obstacleLines(
         : `partition ${partitions.join(", ")}`;
     return `  ${topic === null ? "the metadata" : `${topic} (${numbers})`}: ${detail}`;
   });
-  return all.length > shownMax ? [...lines, `  and ${all.length - shownMax} more: --json`] : lines;
+  return all.length > shownMax ? [...lines, `  and ${all.length - shownMax} more: ${rest}`] : lines;
 }
 
 function nodeLines({ nodes }: RebalancePlan): readonly string[] {

@@ -17,6 +17,7 @@ import {
 } from "./cluster-answers.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
+import { obstacleLines } from "./maintenance.ts";
 import { commandFor, runInShell } from "./node-command.ts";
 
 const lookMs = 500;
@@ -116,11 +117,14 @@ export class RollingRestart {
 
   async #refuseNeeded(nodeId: number): Promise<void> {
     if (this.#call.options.allowOutage) return;
-    const { neededBy } = await this.#client.maintenance(nodeId);
-    if (neededBy > 0)
+    const status = await this.#client.maintenance(nodeId);
+    if (status.neededBy > 0)
       throw new Failure(
-        `Partitions, the metadata included, that fall below min.insync.replicas or have no majority while node ${nodeId} restarts: ${neededBy}.\n` +
+        [
+          `Partitions, the metadata included, that fall below min.insync.replicas or have no majority while node ${nodeId} restarts: ${status.neededBy}.`,
+          ...obstacleLines(status, "needed", `GET /v1/cluster/nodes/${nodeId}/maintenance`),
           "Mend any full or failed disk. Give them three replicas and min.insync.replicas=2 at most, or let them wait for it: --allow-outage",
+        ].join("\n"),
       );
   }
 

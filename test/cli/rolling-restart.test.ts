@@ -36,6 +36,7 @@ interface Play {
   readonly isLearner?: (story: string) => boolean;
   /** The node without which a partition stops. */
   readonly needed?: number;
+  readonly obstacles?: readonly object[];
   /** Leaderships still to move, look by look. */
   readonly pending?: number[];
   readonly command?: string;
@@ -82,6 +83,7 @@ async function upgrade(play: Play, ...flags: readonly string[]) {
           mode: play.nodes?.(story()).find(({ nodeId }) => nodeId === Number(id))?.maintenance,
           pending: play.pending?.shift() ?? 0,
           neededBy: Number(id) === play.needed ? 4 : 0,
+          obstacles: play.obstacles,
         });
       },
     },
@@ -160,6 +162,16 @@ test("it stops at a command that fails", async () => {
 test("it does not begin when a restart would stop a partition, unless that is allowed", async () => {
   expect(await upgrade({ needed: 1 })).toMatchObject({ code: 1, story: "" });
   expect((await upgrade({ needed: 1 }, "--allow-outage")).code).toBe(0);
+});
+
+test("that refusal names the partitions", async () => {
+  const obstacles = [
+    { topic: "orders", partitions: [0, 2], kind: "needed", detail: "it has the only replica" },
+    { topic: "visits", partitions: [1], kind: "stays", detail: "no other machine" },
+  ];
+  expect((await upgrade({ needed: 1, obstacles })).err).toContain(
+    "restarts: 4.\n  orders (partition 0, 2): it has the only replica\nMend",
+  );
 });
 
 test("a node that a person has drained stays drained", async () => {
