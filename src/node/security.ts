@@ -15,6 +15,7 @@ import { facts, isWeaker, type AuthMode, type AuthOptions } from "../security/au
 import { DiskHold } from "../security/disk-hold.ts";
 import { Freshness } from "../security/freshness.ts";
 import { theNode } from "../security/principals.ts";
+import { secretVariableOf } from "../security/providers.ts";
 import { Security } from "../security/security.ts";
 import { clusterStore } from "../security/store.ts";
 import { Tokens, type TokenParts } from "../security/tokens.ts";
@@ -109,8 +110,7 @@ function tokenPartsOf(broker: LocalBroker, key: NodeKey): TokenParts {
       clusterId,
     publicKeyOf: (id) =>
       id === nodeId ? key.publicKey : (controller.state.nodes.get(id)?.key ?? null),
-    clientSecretOf: (name) =>
-      process.env[`RIVULET_OIDC_SECRET_${name.toUpperCase().replaceAll("-", "_")}`] || undefined,
+    clientSecretOf: (name) => process.env[secretVariableOf(name)] || undefined,
   };
 }
 

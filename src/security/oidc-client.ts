@@ -68,17 +68,23 @@ export class OidcClient {
     };
   }
 
-  /** The ID token for an authorization code, not verified yet. `secret` undefined: a public client. Never rejects. */
+  /** The ID token for an authorization code, not verified yet. `secret` undefined: a public client. `secretVariable`: where
+   *  the operator gives it. Never rejects. */
   async exchange(
     form: { client_id: string } & Record<string, string>,
-    secret: string | undefined,
+    { secret, secretVariable }: { secret: string | undefined; secretVariable: string },
   ): Promise<string | Refusal> {
     const found = await this.discover();
     if (!found.ok) return found;
     const body = new URLSearchParams({ grant_type: "authorization_code", ...form });
     const basic = btoa([form.client_id, secret ?? ""].map(encodeURIComponent).join(":"));
     const headers = secret === undefined ? undefined : { authorization: `Basic ${basic}` };
-    return await this.#json(found.tokenUrl, { method: "POST", body, headers }).then(
+    // RFC 6749, 5.2: here 401 means invalid_client.
+    const adviceAt401 =
+      secret === undefined
+        ? `it may want a client secret, and this node has no ${secretVariable}`
+        : `check the client id, and this node's ${secretVariable}`;
+    return await this.#json(found.tokenUrl, { method: "POST", body, headers }, adviceAt401).then(
       (answer) => String(answer["id_token"]),
       (thrown: unknown) => this.#failed(thrown),
     );
@@ -106,13 +112,15 @@ export class OidcClient {
     return this.#known;
   }
 
-  async #json(url: string | null, init: RequestInit = {}): Promise<Json> {
+  async #json(url: string | null, init: RequestInit = {}, adviceAt401?: string): Promise<Json> {
     if (url === null) throw new Error("its configuration lacks an https endpoint");
     const over = new AbortController();
     const timer = this.#world.setTimer(requestMsMax, () => over.abort());
     try {
       const options = withPlainAnswer({ ...init, redirect: "manual", signal: over.signal });
       const answer = await fetch(url, options);
+      if (answer.status === 401 && adviceAt401 !== undefined)
+        throw new Error(`${url} answered 401: ${adviceAt401}`);
       if (answer.status !== 200 || answer.body === null)
         throw new Error(`${url} answered ${answer.status}`);
       const text = Buffer.from(await bodyOf(answer, answerBytesMax)).toString();

@@ -10,7 +10,7 @@ import { badToken, keyUnknownYet, peekJwt, verifyJwt, wrongToken, type Verified 
 import { lacksKey, OidcClient } from "./oidc-client.ts";
 import { revocationCheck } from "./origins.ts";
 import { isSubject } from "./principals.ts";
-import { providers, type Provider } from "./providers.ts";
+import { providers, secretVariableOf, type Provider } from "./providers.ts";
 import type { Authenticated, Security } from "./security.ts";
 
 /** One browser's attempt. */
@@ -87,7 +87,10 @@ export class Oidc {
       redirect_uri: login.redirectUrl,
       code_verifier: derived(login, "verifier"),
     };
-    const text = await this.#clientOf(provider).exchange(form, this.#secretOf(provider.name));
+    const text = await this.#clientOf(provider).exchange(form, {
+      secret: this.#secretOf(provider.name),
+      secretVariable: secretVariableOf(provider.name),
+    });
     if (typeof text !== "string") return text;
     const verified = await this.#verify(provider, text, clientId);
     if (!verified.ok) return verified;

@@ -29,6 +29,10 @@ export interface Provider extends WantedProvider {
 
 export const providers = table<Provider>("providers");
 
+/** The variable that gives a node the client secret for a provider. */
+export const secretVariableOf = (name: string): string =>
+  `RIVULET_OIDC_SECRET_${name.toUpperCase().replaceAll("-", "_")}`;
+
 export function providerOfIssuer(security: Security, issuer: unknown): Provider | undefined {
   return [...security.rows(providers).values()].find((one) => one.issuer === issuer);
 }

@@ -152,6 +152,21 @@ test("a login whose ID token lacks the claim says that the provider must put it 
   });
 });
 
+test.each([
+  [undefined, "it may want a client secret, and this node has no RIVULET_OIDC_SECRET_CORP"],
+  ["wrong", "check the client id, and this node's RIVULET_OIDC_SECRET_CORP"],
+])(
+  "a provider that refuses the client secret %p is told with the variable",
+  async (secret, hint) => {
+    if (secret !== undefined) process.env["RIVULET_OIDC_SECRET_CORP"] = secret;
+    await trust({ clientId: "confidential" });
+    expect(await (await finish(await begin())).json()).toMatchObject({
+      code: "identity_provider_unavailable",
+      detail: expect.stringContaining(`answered 401: ${hint}`),
+    });
+  },
+);
+
 test("a browser whose login is refused gets a page with the reason and a way back", async () => {
   await trust({ clientId: "public", claim: "name" });
   const { url, cookie } = await begin();
