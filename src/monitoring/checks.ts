@@ -61,8 +61,14 @@ const checks: readonly Check[] = [
   },
   {
     check: "file system",
-    found: ({ fileSystem }) => fileSystem || null,
-    warns: ({ fileSystem }) => /^(memory|tmpfs|overlay|nfs|smb|fuse)$/.test(fileSystem),
+    found: ({ fileSystem }) => (fileSystem === "memory" ? fileSystem : null),
+    warns: () => true,
+    advice: "Its records end with its process, as in the demo: rivulet start keeps them on a disk",
+  },
+  {
+    check: "file system",
+    found: ({ fileSystem }) => (fileSystem === "memory" ? null : fileSystem || null),
+    warns: ({ fileSystem }) => /^(tmpfs|overlay|nfs|smb|fuse)$/.test(fileSystem),
     advice:
       "It may not keep what was flushed, or not outlive a container: put --data on a local volume",
   },

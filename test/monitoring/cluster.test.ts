@@ -96,7 +96,7 @@ test(
     const { code, out } = await runLine(`doctor --url ${cluster.url}`);
     expect(out).toMatch(/^ok +node 3 +Kafka port/m);
     expect(out).not.toContain("peer port");
-    expect(out).toMatch(/^WARN +node 1 +file system +memory\n +-> .*--data/m);
+    expect(out).toMatch(/^WARN +node 1 +file system +memory\n +-> .*rivulet start keeps them/m);
     expect(code).toBe(0);
   },
   patienceMs,
