@@ -222,6 +222,7 @@ const hints = {
   noTls: "If the node runs with --secure, its URL begins with https://",
   noTrust:
     "Is it running, and is its certificate trusted? Name its authority by --ca or RIVULET_CA: a file, or the fingerprint that it printed.\n" +
+    "Either goes before the ca.pem of --data, so unset one that is left from another cluster.\n" +
     "--url must have a name that is in its certificate (rivulet start --host NAME)",
   isDown: "Is it running? In a cluster any other node answers too: --url URL or RIVULET_URL",
 } as const;
