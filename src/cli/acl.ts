@@ -13,6 +13,7 @@ import { printEach } from "./outcome.ts";
 import { warnOfUnheard } from "./unheard.ts";
 
 export async function addAcl(call: Invocation): Promise<number> {
+  checkPrincipal(call.positionals[0]);
   for (const pattern of call.options.aclTopics) checkTopicPattern(pattern);
   const count = await change(call, "/v1/acls");
   call.terminal.say(count === 0 ? "They are there already." : `Added ${plural(count, "ACL")}.`);
@@ -33,6 +34,14 @@ export async function listAcls(call: Invocation): Promise<number> {
   if ((await printAcls(call, json)) === 0 && !options.json)
     terminal.say("There are no ACLs. Add one: rivulet acl add NAME --allow read --topic TOPIC");
   return 0;
+}
+
+/** Taken for a user's name, a denial would protect nothing. */
+function checkPrincipal(name: string): void {
+  if (!/^group:/i.test(name)) return;
+  throw new WrongUsage(
+    `There are no groups of users: add the ACL for each user. For a user called ${name}, give User:${name}`,
+  );
 }
 
 function checkTopicPattern(pattern: string): void {

@@ -27,6 +27,9 @@ test("local.key makes the first key; keys and ACLs are added, rotated and revoke
   );
   for (const subject of [":.eu:orders", ":.eu:*", "shop/money.proto"])
     expect((await run(`acl add ann --allow describe --topic ${subject}`)).err).toBe("Added 1 ACL.");
+  expect((await run("acl add Group:ops --deny read --topic t")).err).toContain(
+    "no groups of users",
+  );
   for (const pattern of ["*.secret", "a,b", "orders/0", ":.eu:*.secret", ":.eu:"])
     expect((await run(`acl add shop --deny read --topic ${pattern}`)).err).toContain(
       "No topic can",
