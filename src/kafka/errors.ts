@@ -31,6 +31,7 @@ export const errorCodes = {
   invalidRecord: 87,
   unstableOffsetCommit: 88,
   unknownTopicId: 100,
+  fetchSessionTopicIdError: 106,
   mismatchedEndpointType: 114,
   rebootstrapRequired: 129,
 } as const;

@@ -35,6 +35,8 @@ export interface ToldPartition {
 export interface SessionRequest {
   /** Who asks. Nobody else finds the session: its answers name topics. */
   readonly owner: string;
+  /** It names topics by their ids. */
+  readonly usesIds: boolean;
   readonly sessionId: number;
   readonly sessionEpoch: number;
   readonly wanted: readonly WantedPartition[];
@@ -60,6 +62,7 @@ const int32Max = 2 ** 31 - 1;
 export class FetchSession {
   readonly id: number;
   readonly owner: string;
+  readonly usesIds: boolean;
   /** That the next request must have. */
   epoch = 1;
   /** The answer under way tells changes alone. */
@@ -68,8 +71,9 @@ export class FetchSession {
   usedAt = 0;
   readonly #partitions = new Map<string, Followed>();
 
-  constructor(id: number, owner: string) {
+  constructor(id: number, { owner, usesIds }: SessionRequest) {
     this.owner = owner;
+    this.usesIds = usesIds;
     this.id = id;
   }
 
@@ -136,6 +140,8 @@ export class FetchSessions {
     }
     if (session === undefined) return notFound;
     if (session.epoch !== sessionEpoch) return { error: errorCodes.invalidFetchSessionEpoch };
+    // KIP-516. Its earlier partitions would be read a second time, and told without their topic.
+    if (session.usesIds !== request.usesIds) return { error: errorCodes.fetchSessionTopicIdError };
     this.#remove(session);
     session.epoch = sessionEpoch === int32Max ? 1 : sessionEpoch + 1;
     session.isIncremental = true;
@@ -147,7 +153,7 @@ export class FetchSessions {
     if (!this.#makeRoom(request.wanted.length)) return null;
     let id = 0;
     while (id === 0 || this.#sessions.has(id)) id = Math.floor(this.#world.random() * int32Max);
-    const session = new FetchSession(id, request.owner);
+    const session = new FetchSession(id, request);
     session.follow(request);
     return this.#keep(session);
   }

@@ -50,8 +50,32 @@ test("an incremental fetch names what is new, and nothing else", async () => {
   expect(await fetch(id, 6)).toMatchObject({ errorCode: 70, told: [] });
 });
 
+test.each([
+  [12, 13],
+  [13, 12],
+])("a session that began in Fetch %d does not go on in %d", async (first, second) => {
+  const topic = `from-${first}`;
+  await broker.createTopic(topic);
+  await broker.send(topic, { value: "old", partition: 0 });
+  await using client = await WireClient.connect(broker.kafka);
+  const described = await client.ask({ name: "Metadata", version: 12, body: { topics: null } });
+  const all = described["topics"] as readonly { name: string; topicId: string }[];
+  const { topicId } = all.find(({ name }) => name === topic)!;
+  const fetch = (version: number, sessionId: unknown, sessionEpoch: number) => {
+    const topics = [{ topic, topicId, partitions: [position(0, sessionEpoch)] }];
+    const body = { sessionId, sessionEpoch, maxWaitMs: 0, topics, forgottenTopicsData: [] };
+    return client.ask({ name: "Fetch", version, body });
+  };
+  const { sessionId } = await fetch(first, 0, 0);
+  expect(await fetch(second, sessionId, 1)).toMatchObject({ errorCode: 106, responses: [] });
+  const anew = await fetch(second, sessionId, 0);
+  expect(await fetch(second, anew["sessionId"], 1)).toMatchObject({ errorCode: 0 });
+  expect(await fetch(first, sessionId, 1)).toMatchObject({ errorCode: 70 });
+});
+
 const opening = (topic: string, partitions: number) => ({
   owner: "User:a",
+  usesIds: false,
   sessionId: 0,
   sessionEpoch: 0,
   forgotten: [],

@@ -102,6 +102,7 @@ export const fetch = api({
     const { services, budget } = call;
     const asked = {
       owner: ownerOf(call.caller),
+      usesIds: call.version >= 13,
       sessionId: request.sessionId,
       sessionEpoch: request.sessionEpoch,
       wanted: await wantedOf(request.topics, budget),
