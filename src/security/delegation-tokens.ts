@@ -46,6 +46,8 @@ const tokensPerRequesterMax = 200;
 /** Nor the thread pool of the process, in which the journal reads its files too. And one at a time, each counts those before it:
  *  only other nodes can pass the limit meanwhile, by one token each. */
 const creations = new FairQueue();
+/** While others change the same token. Kafka has no code for that. */
+const triesMax = 5;
 
 /** Why the caller may have nothing to do with tokens; null: it may. */
 export function refuseTokenRequest(security: Security, caller: Caller): Refusal | null {
@@ -100,11 +102,20 @@ async function createInTurn(security: Security, caller: Caller, wanted: Wanted) 
   return { ok: true as const, token, hmac };
 }
 
+type Expiry = { readonly hmac: Uint8Array; readonly periodMs: number };
+
 /** Lets the token expire in `periodMs`, a day at most; 0 removes it. */
-export async function setTokenExpiry(
+export async function setTokenExpiry(security: Security, caller: Caller, expiry: Expiry) {
+  for (let tries = 1; ; tries += 1) {
+    const set = await tryExpiry(security, caller, expiry);
+    if (set.ok || set.code !== "precondition_failed" || tries === triesMax) return set;
+  }
+}
+
+async function tryExpiry(
   security: Security,
   caller: Caller,
-  { hmac, periodMs }: { readonly hmac: Uint8Array; readonly periodMs: number },
+  { hmac, periodMs }: Expiry,
 ): Promise<{ readonly ok: true; readonly expiresAt: number } | Refusal> {
   if (originOf(security, caller) === null) return notAllowed;
   const behind = await security.catchUp();

@@ -265,6 +265,20 @@ test.each(["expired", "its maker's password is changed"])(
   },
 );
 
+test("renewals of one delegation token that meet all succeed", async () => {
+  await using one = await node.logIn(node.admin);
+  await using two = await node.logIn(node.admin);
+  await using three = await node.logIn(node.admin);
+  const { hmac } = await one.ask(newToken);
+  const answers = await Promise.all(
+    [one, two, three].map((client, i) => {
+      const body = { hmac, renewPeriodMs: (i + 1) * 60_000 };
+      return client.ask({ name: "RenewDelegationToken", version: 2, body });
+    }),
+  );
+  expect(answers.map(({ errorCode }) => errorCode)).toEqual([0, 0, 0]);
+});
+
 const run = (line: string, input = "") =>
   runLine(line, { input, env: { RIVULET_URL: node.url, RIVULET_TOKEN: node.admin } });
 
