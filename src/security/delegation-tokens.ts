@@ -2,8 +2,9 @@
 //
 //   user name = the token's id = a hash of its HMAC        password = the HMAC in base64, by SCRAM with tokenauth=true
 //
-// Promise: a token ends with the API key, password or certificate that asked for it, so a thief gains no time by it. Unlike Kafka's, the
-// "HMAC" is random and is not kept: no copy of the metadata can log in. Left to others: who may make or see one (the APIs).
+// Promise: a token ends with the API key or password that asked for it, so a thief gains no time by it. Of a certificate it knows
+// only when that expires, not its authority. Unlike Kafka's, the "HMAC" is random and is not kept: no copy of the metadata can
+// log in. Left to others: who may make or see one (the APIs).
 
 import { Buffer } from "node:buffer";
 import { hash } from "node:crypto";
