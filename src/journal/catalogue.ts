@@ -11,6 +11,7 @@ import { rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { Fault } from "../errors.ts";
 import { isThere } from "../file-presence.ts";
+import { lacksDescriptors } from "../late-load.ts";
 import { migrate } from "./schema.ts";
 import { openSqlite, readTries, type Connection, type SqlRow, type SqlValue } from "./sqlite.ts";
 import type { Run } from "./block.ts";
@@ -76,13 +77,18 @@ const living = (value: string): string =>
 export function openCatalogue(path: string): Catalogue {
   for (let tries = 0; tries < readTries; tries++) {
     let db: Connection | undefined;
+    let isShort = false;
     try {
       db = openSqlite(path, "rw");
       if (hasKnownSchema(db) && isWhole(db)) return catalogueOf(db);
     } catch (error) {
       if (!(error instanceof Fault) || error.code === "storage_full") throw error;
+      isShort = lacksDescriptors();
     }
     db?.close();
+    // That says nothing about the file, and it takes none to delete it.
+    if (isShort)
+      throw new Fault("storage_failed", `Cannot open ${path}: no file descriptors are left`);
   }
   for (const suffix of ["", "-wal", "-shm"]) rmSync(path + suffix, { force: true });
   try {

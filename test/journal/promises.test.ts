@@ -144,6 +144,15 @@ test("segments without any flat file are not taken for an empty journal", async 
   ).toMatchObject({ code: "storage_damaged" });
 });
 
+test("a catalogue that cannot be opened for want of descriptors keeps what it alone knows", async () => {
+  const child = join(import.meta.dir, "no-descriptors-catalogue-child.ts");
+  const run = Bun.spawn(["sh", "-c", 'ulimit -n 256; exec "$0" "$1"', process.execPath, child]);
+  expect(await new Response(run.stdout).json()).toEqual({
+    without: "storage_failed",
+    afterwards: ["0000000001-0"],
+  });
+});
+
 test("a segment that cannot be opened for want of descriptors is not damaged", async () => {
   const child = join(import.meta.dir, "no-descriptors-child.ts");
   const run = Bun.spawn(["sh", "-c", 'ulimit -n 256; exec "$0" "$1"', process.execPath, child]);
