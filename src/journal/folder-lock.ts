@@ -47,7 +47,11 @@ export class FolderLock {
   }
 
   release(): void {
-    rmSync(join(this.#dir, "lock.json"), { force: true });
+    try {
+      rmSync(join(this.#dir, "lock.json"), { force: true });
+    } catch {
+      // It stays, as after kill -9. A disk that fails here has ended the node too, and that fault is the one to tell.
+    }
     letGo(this.#connection);
   }
 }

@@ -46,6 +46,18 @@ test("a holder that cannot say who it is holds the folder all the same", () => {
   first.lock.release();
 });
 
+test("a holder that cannot take its name back lets the folder go all the same", () => {
+  const dir = join(root, "stuck");
+  const first = lockFolder(dir);
+  if (!("lock" in first)) throw new Error("expected a lock");
+  // As on a disk that has become read-only.
+  mkdirSync(join(dir, "lock.json"));
+  first.lock.release();
+  const second = lockFolder(dir);
+  expect("lock" in second).toBe(true);
+  if ("lock" in second) second.lock.release();
+});
+
 test("the lock takes no room, so that a node starts on a full disk", () => {
   const dir = join(root, "full");
   const held = lockFolder(dir);
