@@ -73,18 +73,19 @@ export class FolderStore implements CreatingStore {
       await rm(draft, { force: true });
     }
     // Each folder on the way may be new.
-    const last =
-      first !== undefined && first.length <= this.name.length ? dirname(first) : this.name;
-    for (let folder = dirname(path); ; folder = dirname(folder)) {
-      await syncFolder(folder);
-      if (folder === last) return;
+    const top = first !== undefined && first.length < this.name.length ? first : this.name;
+    for (let folder = path; folder !== dirname(top);) {
+      folder = dirname(folder);
+      const synced = syncFolder(folder);
+      // Those above the location may be closed to this process.
+      await (folder.length < this.name.length ? synced.catch(() => undefined) : synced);
     }
   }
 }
 
 async function syncFolder(folder: string): Promise<void> {
-  await using handle = await open(folder).catch(unlessClosed);
-  await handle?.sync().catch(unlessUnsupported);
+  await using handle = await open(folder);
+  await handle.sync().catch(unlessUnsupported);
 }
 
 /** Unlike a rename, a link fails where the name is taken. */
@@ -103,12 +104,6 @@ function unlessUnsupported(thrown: unknown): void {
 
 function unlessMissing(thrown: unknown): void {
   if (codeOf(thrown) !== "ENOENT") throw thrown;
-}
-
-/** One that takes backups need not be open to reading. */
-function unlessClosed(thrown: unknown): null {
-  if (codeOf(thrown) !== "EACCES") throw thrown;
-  return null;
 }
 
 const codeOf = (thrown: unknown): unknown => (thrown as { code?: unknown }).code;

@@ -67,3 +67,11 @@ test.if(canTrace)("the folder that a journal is set aside in has its name synced
     "set-aside/1970-01-01T00-00-00-000Z": "first",
   });
 });
+
+test.if(canTrace)("and that of a folder which somebody has made for it", () => {
+  const names = namesMadeBy(`
+    const { FolderStore } = await import(${source("src/backup/folder-store.ts")});
+    (await import("node:fs")).mkdirSync(root + "/backups");
+    await new FolderStore(root + "/backups").create("key", new Uint8Array(1))`);
+  expect(names).toEqual({ backups: "later" });
+});
