@@ -12,6 +12,7 @@ export const alterReplicaLogDirs = api({
   name: "AlterReplicaLogDirs",
   versions: [1, 2],
   flexible: 2,
+  since: 4,
   request: {
     dirs: array({ path: string(), topics: array({ name: string(), partitions: list(int32()) }) }),
   },
