@@ -3,8 +3,9 @@
 //   source's offset   v               v ahead: it may have read these here, or have begun at the copy's end, or have been
 //   copy    | 0 1 2 3 4 5 6 7 8 9 |     reset at the source. Nobody can tell, so before a takeover it moves back.
 //
-// Promise: an offset never passes the copy's end or records that the source has lost, is not set while its group has members here,
-// and moves back only for a takeover. A group that may skip records is named. Left to others: waiting for it (supervisor.ts).
+// Promise: an offset is never moved past the copy's end or records that the source has lost, is not set while its group has members
+// here, and moves back only for a takeover. A group that may skip records is named, unless it was ahead and has since read on at a
+// source that had lost some. Left to others: waiting for it (supervisor.ts).
 
 import { askCoordinator, offsetsTopic, partitionOfKey } from "../broker/coordinators.ts";
 import type { AnswerOf, RequestOf } from "../broker/groups.ts";
