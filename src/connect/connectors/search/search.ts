@@ -152,7 +152,7 @@ class SearchWriter implements SinkWriter {
     const path = `/${encodeURIComponent(index)}`;
     const found = await this.#cluster.send(path, { method: "HEAD", expected: [400, 403, 404] });
     if (found.status === 404) {
-      const mappings = wanted && wanted !== blank && (await this.#mayMap(path)) ? blank : wanted;
+      const mappings = wanted && (await this.#mayMap(path)) ? blank : wanted;
       const body = { settings: { gc_deletes: deletesKept }, mappings };
       const answer = await this.#cluster.send(path, { method: "PUT", body, expected: [400] });
       const { error } = JSON.parse(answer.text) as Pick<Item, "error">;
