@@ -147,7 +147,7 @@ class SearchWriter implements SinkWriter {
     return { record, place, lines };
   }
 
-  /** The schema's mapping goes into the request only for a user who could not add them behind an index template's. */
+  /** The schema's mapping goes into the request only for a user who could not add it behind an index template's. */
   async #create(index: string, wanted: Mapping | undefined): Promise<void> {
     const path = `/${encodeURIComponent(index)}`;
     const found = await this.#cluster.send(path, { method: "HEAD", expected: [400, 403, 404] });

@@ -84,9 +84,9 @@ function refuseMisread(
   { name, schema, value }: Member,
   { isCaptured }: Change,
 ): void {
-  const { schema: column, bits } = columnOf(table, name)!;
+  const { schema: column, holdsTimes, bits } = columnOf(table, name)!;
   const kind = column && (meaningOf(column)?.kind ?? column.type);
-  const isTime = isOfTimes(table, name);
+  const isTime = isOfTimes(kind, holdsTimes);
   if (!isTime && kind !== "bytes" && !bits) return;
   // Protobuf keeps a schema, but not the names of its types.
   if (schema && meaningOf(asClock(schema.items ?? schema))) return;
@@ -117,7 +117,7 @@ function refuseUnfitKey({ roundsFractions }: Dialect, table: Table, key: readonl
 }
 
 function checkedCell(dialect: Dialect, table: Table, { name, schema, value }: Member): Cell {
-  const { schema: column, isJson, isText, takesList, bits } = columnOf(table, name)!;
+  const { schema: column, holdsTimes, isJson, isText, takesList, bits } = columnOf(table, name)!;
   if (isJson && schema?.items) return cellOf({ ...dialect, hasArrays: false }, schema, value);
   if (takesList && schema === undefined && isFlatList(value)) return cellOf(dialect, texts, value);
   // MySQL compares a FLOAT as a double, so 0.1 would not find its row.
@@ -132,7 +132,8 @@ function checkedCell(dialect: Dialect, table: Table, { name, schema, value }: Me
     return BigInt(`0x0${bytes.toHex()}`).toString(2).padStart(bits, "0");
   }
   const held = column && meaningOf(column);
-  const cell = cellOf(dialect, schema && isOfTimes(table, name) ? asClock(schema) : schema, value);
+  const isTime = isOfTimes(held?.kind, holdsTimes);
+  const cell = cellOf(dialect, isTime && schema ? asClock(schema) : schema, value);
   const loss = column && column.name === undefined && lossOf(dialect, column, cell);
   if (loss) throw new DataError(`The column ${name} of ${table.name} ${loss}: change its type`);
   // A smaller scale is somebody's choice; 30 is MySQL's most, which auto.create takes for all beyond.
@@ -144,11 +145,9 @@ function checkedCell(dialect: Dialect, table: Table, { name, schema, value }: Me
   return cell;
 }
 
-function isOfTimes(table: Table, name: string): boolean {
-  const { schema, holdsTimes = false } = columnOf(table, name)!;
-  const kind = schema && meaningOf(schema)?.kind;
-  return holdsTimes || kind === "date" || kind === "time" || kind === "timestamp";
-}
+/** Of a column, by the kind of its schema. */
+const isOfTimes = (kind: string | undefined, holdsTimes = false): boolean =>
+  holdsTimes || kind === "date" || kind === "time" || kind === "timestamp";
 
 const isFlatList = (value: unknown): boolean =>
   Array.isArray(value) && value.every((item) => item === null || typeof item !== "object");
