@@ -125,6 +125,14 @@ test("a service that hangs, a key that would climb the path, and a placeholder i
   ).toContain("in its host");
 });
 
+test.each(["${orderId}", "${address.city}"])(
+  "%s is refused, not sent as it stands",
+  async (field) => {
+    const settings = { "http.api.url": `https://shop.localhost/\${topic}/${field}` };
+    expect(await failureOf(writeSink(httpSink, settings, []))).toContain(`has ${field}`);
+  },
+);
+
 test("an OAuth token is fetched once, and again when it is refused", async () => {
   let tokens = 0;
   await using server = serve(({ url, headers }, body) => {

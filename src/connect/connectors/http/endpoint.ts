@@ -65,9 +65,14 @@ export function endpointErrors(config: Settings): ConfigErrors {
   return errors;
 }
 
-/** For a setting's `check`: a URL whose placeholders cannot choose the host. */
-export const templateFault = (template: string): string | null =>
-  /^[^/]*\/\/[^/?]*\$\{/.test(template) ? "must not have a ${...} in its host" : urlFault(template);
+/** For a setting's `check`: a URL whose placeholders are among `known`, and cannot choose the host. */
+export function templateFault(template: string, known: readonly string[]): string | null {
+  if (/^[^/]*\/\/[^/?]*\$\{/.test(template)) return "must not have a ${...} in its host";
+  const other = template.match(/\$\{[\w.-]+\}/g)?.find((one) => !known.includes(one));
+  return other === undefined
+    ? urlFault(template)
+    : `has ${other}, and only ${known.join(" and ")} are filled in`;
+}
 
 export const filled = (template: string, values: Readonly<Record<string, string>>): string =>
   template.replaceAll(/\$\{(\w+)\}/g, (all, name: string) =>

@@ -16,7 +16,7 @@ import { Endpoint, endpointErrors, endpointSettings, filled, templateFault } fro
 const settings = {
   "http.api.url": text({
     required: true,
-    check: templateFault,
+    check: (url) => templateFault(url, ["${topic}", "${key}"]),
     doc: "Where to; ${topic} and ${key} are filled in.",
   }),
   "request.method": oneOf(["POST", "PUT", "PATCH"], { default: "POST", doc: "Of each request." }),

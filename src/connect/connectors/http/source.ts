@@ -26,7 +26,7 @@ const pointer = (doc: string) =>
 const settings = {
   url: text({
     required: true,
-    check: templateFault,
+    check: (url) => templateFault(url, ["${offset}", "${entityName}"]),
     doc: "What to ask; ${offset} and ${entityName} are filled in.",
   }),
   "topic.name.pattern": text({
