@@ -45,8 +45,10 @@ export const put: Run = async (call) => {
     fields: options.pushFields,
   };
   const body = JSON.stringify(settings, (_, value: unknown) => value ?? undefined);
+  const before = await ask<object>(call, "", { accept: [403, 404] });
   const made = await ask<Subscription>(call, "", { method: "PUT", body });
-  if (made.secret === undefined) return await tell(call, made, `Changed ${name}`);
+  if (made.secret === undefined)
+    return await tell(call, made, [`Changed ${name}`, ...differences(before, made)].join("\n"));
   if (!options.json) await call.terminal.out(`${made.secret}\n`);
   return await tell(
     call,
@@ -54,6 +56,15 @@ export const put: Run = async (call) => {
     `Made ${name}. Give this secret to its target: it is not shown again`,
   );
 };
+
+/** A line each: an option that is left out goes back to its default, which people do not expect. */
+function differences(before: object, after: object): readonly string[] {
+  const was = new Map(Object.entries(before).map(([name, value]) => [name, JSON.stringify(value)]));
+  return Object.entries(after).flatMap(([name, value]) => {
+    const is = JSON.stringify(value);
+    return (was.get(name) ?? is) === is ? [] : `  ${name} was ${was.get(name)}, is ${is}`;
+  });
+}
 
 export const list: Run = async (call) => {
   const { options, terminal } = call;

@@ -15,7 +15,9 @@ export async function addUser({ options, positionals, terminal }: Invocation): P
   const name = userNameOf(positionals[0]);
   const given = options.passwordStdin ? await text(terminal.input()) : undefined;
   const body = { name, password: given?.replace(/\r?\n$/, "") };
-  const { json } = await new Client(options).ask("/v1/users", { method: "POST", body });
+  const client = new Client(options);
+  const wasThere = (await usersAt(client)).some((user) => user.name === name);
+  const { json } = await client.ask("/v1/users", { method: "POST", body });
   const { password } = json as { readonly password?: string };
   if (options.json) await terminal.out(`${JSON.stringify(json)}\n`);
   else if (password === undefined) terminal.say(`Set the password of User:${name}.`);
@@ -23,13 +25,13 @@ export async function addUser({ options, positionals, terminal }: Invocation): P
     terminal.say(`Made a password for User:${name}. It is shown only now.`);
     await terminal.out(`${password}\n`);
   }
+  if (wasThere && !options.json) terminal.say("Its former password no longer logs in.");
   warnOfUnheard(terminal, json);
   return 0;
 }
 
 export async function listUsers({ options, terminal }: Invocation): Promise<number> {
-  const { json } = await new Client(options).ask("/v1/users");
-  const { items } = json as { readonly items: readonly User[] };
+  const items = await usersAt(new Client(options));
   if (items.length === 0 && !options.json)
     terminal.say("There are no users. Add one: rivulet users add NAME");
   for (const user of items) {
@@ -48,6 +50,9 @@ export async function removeUser({ options, positionals, terminal }: Invocation)
   warnOfUnheard(terminal, json);
   return 0;
 }
+
+const usersAt = async (client: Client): Promise<readonly User[]> =>
+  ((await client.ask("/v1/users")).json as { readonly items: readonly User[] }).items;
 
 /** People also type the principal, as ACLs show it. */
 export const userNameOf = (typed: string): string => typed.replace(/^User:/, "");

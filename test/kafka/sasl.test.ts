@@ -293,6 +293,8 @@ test("rivulet users adds, lists and removes", async () => {
     expect(await scramLogin(client, login)).toMatchObject({ errorCode: 0 });
   }
   expect((await run("users list")).out).toContain("carl\tSCRAM-SHA-256,SCRAM-SHA-512");
+  expect((await run("users add carl")).err).toContain("former password no longer logs in");
+  expect((await run("users add erik")).err).not.toContain("former");
   expect((await run("users remove carl")).code).toBe(0);
   for (const wrong of ["remove carl", "add local", "add ann@corp", "add carl --password-stdin"])
     expect((await run(`users ${wrong}`)).code).toBe(1);

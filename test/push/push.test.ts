@@ -321,6 +321,9 @@ test("the commands make, show and delete one", async () => {
   await until(async () => (await run("describe cli")).out.includes("0 records"), "no lag");
   expect((await run("list")).out).toBe(`cli\tactive\tcli\t${receiver.url}\n`);
   expect((await run("attempts cli")).out).toMatch(/#1 +1 record +\d+ ms +204/);
+  const again = async () => (await run(`put cli cli ${receiver.url} --linger 1ms`)).err;
+  expect(await again()).toBe('Changed cli\n  ordered was "key", is "none"');
+  expect(await again()).toBe("Changed cli");
   for (const verb of ["test", "pause", "resume", "rotate", "delete"])
     expect(await run(`${verb} cli`)).toMatchObject({ code: 0 });
   expect((await run("describe cli")).err).toContain("subscription_not_found");
