@@ -181,9 +181,15 @@ class Runner {
   async #deleteTopic(topic: string): Promise<string[]> {
     const { client, signal } = this.#context;
     await client.admin.deleteTopic(topic, { signal }).catch(unless("unknown_topic_or_partition"));
+    const users = new Map<string, string>();
+    for await (const { name, configs } of client.admin.listTopics({ signal }))
+      if (name !== topic)
+        users.set(configs["key.schema.subject"], name).set(configs["value.schema.subject"], name);
     const sentences: string[] = [];
     for (const subject of [subjectOf(topic, "KEY"), subjectOf(topic, "VALUE")]) {
-      const why = await this.#deleteSubject(subject);
+      const why = users.has(subject)
+        ? `the topic ${users.get(subject)} names it`
+        : await this.#deleteSubject(subject);
       if (why !== null) sentences.push(`The subject ${subject} was not deleted: ${why}`);
     }
     return sentences;
