@@ -1,5 +1,6 @@
 // rivulet acl: add, remove, list.
 
+import { aclUserFault } from "../../edge/contract/acl-user.ts";
 import { canMatchTopic } from "../../edge/contract/topic-pattern.ts";
 import type { Options } from "../options/table.ts";
 import { plural } from "../plural.ts";
@@ -36,12 +37,9 @@ export async function listAcls(call: Invocation): Promise<number> {
   return 0;
 }
 
-/** Taken for a user's name, a denial would protect nothing. */
 function checkPrincipal(name: string): void {
-  if (!/^group:/i.test(name)) return;
-  throw new WrongUsage(
-    `There are no groups of users: add the ACL for each user. For a user called ${name}, give User:${name}`,
-  );
+  const fault = aclUserFault(name);
+  if (fault !== null) throw new WrongUsage(fault);
 }
 
 function checkTopicPattern(pattern: string): void {

@@ -30,6 +30,10 @@ test("local.key makes the first key; keys and ACLs are added, rotated and revoke
   expect((await run("acl add Group:ops --deny read --topic t")).err).toContain(
     "no groups of users",
   );
+  for (const name of ["*@corp", "User:*@corp", "dev-*@corp", "shop-*"])
+    expect((await run(`acl add ${name} --deny read --topic t`)).err).toContain("no patterns");
+  for (const name of ["*", "User:*", "User:Group:ops", "CN=*.example.com", "O=shop,CN=*", "a*b"])
+    expect((await run(`acl add ${name} --deny write --topic t`)).code).toBe(0);
   for (const pattern of ["*.secret", "a,b", "orders/0", ":.eu:*.secret", ":.eu:"])
     expect((await run(`acl add shop --deny read --topic ${pattern}`)).err).toContain(
       "No topic can",

@@ -185,6 +185,22 @@ test("access: no ACL is added for a name that no topic can match", async () => {
   }
 });
 
+test("access: no ACL is added for a group or a pattern of users", async () => {
+  await using shop = await startShop();
+  await using admin = await visit(shop, "access/acls?do=add");
+  await logIn(admin, shop.admin);
+  for (const [User, effect, isOffered] of [
+    ["Group:ops", "no groups of users", false],
+    ["User:Group:ops", "is denied", true],
+    ["*@corp", "no patterns of users", false],
+    ["*", "is denied", true],
+  ] as const) {
+    await admin.enter({ User, Permission: "deny", Name: "orders" });
+    await admin.sees(".effect", effect);
+    expect(await admin.page.getByRole("button", { name: "Add ACL" }).isEnabled()).toBe(isOffered);
+  }
+});
+
 test("access: a phone shows that a key has expired", async () => {
   await using shop = await startShop();
   await shop.send(shop.admin, "POST /v1/api-keys", { principal: "User:gone", ttlMs: 1 });

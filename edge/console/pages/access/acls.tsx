@@ -1,5 +1,6 @@
 // ACLs: each is said in one sentence before it is added or removed.
 
+import { aclUserFault } from "../../../contract/acl-user.ts";
 import { canMatchTopic } from "../../../contract/topic-pattern.ts";
 import { AccessList, changed, useFields } from "../../parts/access-list.tsx";
 import { ActionDialog } from "../../parts/action-dialog.tsx";
@@ -114,7 +115,9 @@ function AddAcl() {
     principal: `User:${userName(user.trim())}`,
     operation: possible.includes(fields.operation) ? fields.operation : possible[0],
   };
-  const fault = fields.resourceType === "topic" ? faultOf(fields.name.trim()) : null;
+  const fault =
+    aclUserFault(user.trim()) ??
+    (fields.resourceType === "topic" ? faultOf(fields.name.trim()) : null);
   const isComplete = user.trim() !== "" && acl.name !== "" && fault === null;
   return (
     <ActionDialog

@@ -1,0 +1,14 @@
+// What people type for the user of an ACL, in the command and in the console: one name, or * for all.
+
+/** A star at either end of a name, or before its provider. A certificate's subject has "=", and may be CN=*.example.com. */
+const looksLikePattern = (name: string): boolean =>
+  !name.includes("=") && /^\*.|.\*(@|$)/.test(name);
+
+/** Taken for a user's name, a denial for a group or a pattern would protect nothing. Null: it is neither. */
+export function aclUserFault(typed: string): string | null {
+  if (/^group:/i.test(typed))
+    return `There are no groups of users: add the ACL for each user. For a user called ${typed}, give User:${typed}`;
+  if (looksLikePattern(typed.replace(/^User:/, "")))
+    return `There are no patterns of users, such as ${typed}: add the ACL for each user, or for * alone`;
+  return null;
+}
