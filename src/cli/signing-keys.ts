@@ -7,11 +7,14 @@ import { existsSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { mintToken, type Right } from "../../edge/client/client.ts";
 import { messageOf } from "../errors.ts";
+import type { Subject } from "../security/revocations.ts";
 import { rightsFault } from "../security/rights.ts";
+import { word } from "../shell-word.ts";
 import { Client } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { print, tell } from "./outcome.ts";
+import type { Terminal } from "./terminal.ts";
 import { readTextFile } from "./text-file.ts";
 import { warnOfUnheard } from "./unheard.ts";
 
@@ -102,8 +105,19 @@ export async function revokeSubject({
   const until = new Date((json as { readonly issuedUntil: number }).issuedUntil).toISOString();
   const words = `Revoked the tokens of ${subject} that ${issuer} issues until ${until}. Later ones work.`;
   await tell({ options, terminal }, json, words);
+  warnOfPrincipal(terminal, { issuer, subject: subject ?? "" });
   warnOfUnheard(terminal, json);
   return 0;
+}
+
+/** ACLs and the audit log show User:ann@corp, whose subject is ann. No refusal: a subject may look like that too. */
+function warnOfPrincipal(terminal: Terminal, { issuer, subject }: Subject): void {
+  const name = subject.replace(/^User:/, "");
+  const bare = name.endsWith(`@${issuer}`) ? name.slice(0, name.lastIndexOf("@")) : name;
+  if (bare === subject) return;
+  terminal.say(
+    `This ends no token of ${bare}. If ${subject} is the name from an ACL or the audit log, give --subject ${word(bare)}`,
+  );
 }
 
 function orFail<T>(action: string, work: () => T): T {

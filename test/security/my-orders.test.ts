@@ -48,6 +48,14 @@ test("the commands make a token that works until its subject is revoked", async 
   expect(await status()).toBe(401);
 });
 
+test("revoke warns of a principal's name in the place of a subject", async () => {
+  for (const subject of ["eve@shop-web", "User:eve", "User:eve@shop-web"])
+    expect((await run(`keys revoke shop-web --subject ${subject}`)).err).toContain(
+      "give --subject eve",
+    );
+  expect((await run("keys revoke shop-web --subject eve@example.com")).err).not.toContain("give");
+});
+
 test("mint warns of a token that lives longer than its key allows", async () => {
   const mint = `keys mint shop-web --private ${dir}/shop-web.key --subject bob --may {"do":"read","topic":"orders"}`;
   expect(await run(`${mint} --ttl 1h`)).toMatchObject({ code: 0, err: "" });
