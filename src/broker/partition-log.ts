@@ -14,7 +14,7 @@
 // Left to others: what the leader decides (src/partition), topics, waiting.
 
 import { lengthOf } from "../bytes/join.ts";
-import { doubted, refusalOf, type Refusal } from "../errors.ts";
+import { doubted, refusalOf, isUnreadable, type Refusal } from "../errors.ts";
 import { givenUp, rememberCaller } from "../leaving.ts";
 import { PageSize } from "../page-size.ts";
 import {
@@ -417,10 +417,10 @@ export class PartitionLog {
     return this.#refuseBeyond(from).then((refusal) => refusal ?? this.here?.fetch(from) ?? nothing);
   }
 
-  /** Of the replica here; what is damaged in it is whole elsewhere. */
+  /** Of the replica here; what is damaged in it, or its disk does not give, is whole elsewhere. */
   #read(here: Partition, from: LogFetch): Read | Promise<Read> {
     const mended = (read: Read): Read | Promise<Read> =>
-      !read.ok && read.code === "storage_damaged" && !here.leads ? this.#fetchLed(from) : read;
+      !read.ok && isUnreadable(read) && !here.leads ? this.#fetchLed(from) : read;
     const { offset, maxBytes, isolation } = from;
     const read = here.fetch({ offset, maxBytes, isolation, consistency: "local" });
     return read instanceof Promise ? read.then(mended) : mended(read);

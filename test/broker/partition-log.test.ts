@@ -11,7 +11,7 @@ import { ClusterState } from "../../src/cluster/cluster-state.ts";
 import { emptyBounds } from "../../src/partition/append.ts";
 import type { Partition } from "../../src/partition/partition.ts";
 import { nothing } from "../../src/partition/reader.ts";
-import { refuse } from "../../src/errors.ts";
+import { refuse, type Code } from "../../src/errors.ts";
 import type { Calls } from "../../src/transport/calls.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { batchOf, valuesIn } from "./batches.ts";
@@ -28,7 +28,10 @@ const bounds = {
 const confirmed = { ...bounds, highWatermark: 5, logEndOffset: 5, leaderEpoch: 2 };
 
 /** A follower on node 1 whose rows are damaged, and the leader on node 2 whose are not. */
-function damagedFollower(boundsHere = bounds): {
+function damagedFollower(
+  boundsHere = bounds,
+  code: Code = "storage_damaged",
+): {
   readonly log: PartitionLog;
   readonly asked: string[];
   readonly questions: unknown[];
@@ -61,17 +64,22 @@ function damagedFollower(boundsHere = bounds): {
     replica: { highWatermark: 1, role: { leaderId: 2 } },
     bounds: () => boundsHere,
     leaderBounds: () => boundsHere,
-    fetch: () => refuse("storage_damaged", "row 7 is damaged"),
+    fetch: () => refuse(code, "Cannot read row 7"),
     onAdvance: () => () => undefined,
   };
   log.host(hosted as unknown as Partition);
   return { log, asked, questions, world };
 }
 
-test.each(["leader", "local"] as const)(
-  "what is damaged in the replica here is read from the leader (%p)",
-  async (consistency) => {
-    const { log, asked, world } = damagedFollower();
+test.each([
+  ["leader", "storage_damaged"],
+  ["local", "storage_damaged"],
+  ["leader", "storage_failed"],
+  ["local", "storage_failed"],
+] as const)(
+  "what the replica here cannot read is read from the leader (%p, %p)",
+  async (consistency, code) => {
+    const { log, asked, world } = damagedFollower(bounds, code);
     const read = await world.until(
       Promise.resolve(log.fetch({ offset: 0, maxBytes: 1_000, consistency })),
     );
