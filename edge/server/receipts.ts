@@ -21,7 +21,7 @@ export function timestampOf(appended: Appended, record: RecordInput): number {
 /** How many are older than the topic keeps any: they are gone with its next round of retention, of which whoever copies an
  *  old log must hear. */
 export function countExpired(
-  records: readonly RecordInput[],
+  records: readonly Pick<RecordInput, "timestamp">[],
   { retentionMs, timestampType }: Pick<TopicView, "retentionMs" | "timestampType">,
   world: Pick<World, "now">,
 ): number {

@@ -39,7 +39,7 @@ import { outOfRange } from "./positions.ts";
 import { sessionOffset } from "./record-reader.ts";
 import { problemOf, worstOf } from "./problem.ts";
 import { setReachedHeader } from "./reached.ts";
-import { setIdempotencyHeaders } from "./receipts.ts";
+import { countExpired, setIdempotencyHeaders } from "./receipts.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { produce } from "./traces.ts";
@@ -177,6 +177,11 @@ function tellWritten(
   if (appended.length === 0) return call.refuse(worstOf(outcomes.filter((one) => !one.ok)));
   if (acks === "none") return call.json(202, { accepted: countOf(appended) });
   call.services.metrics.recordsWritten += countOf(appended);
+  // A batch stays for as long as its newest record.
+  const expired = appended.filter(
+    (one) => countExpired([{ timestamp: one.maxTimestamp }], view, call.services.world) > 0,
+  );
+  if (expired.length > 0) call.setHeader(headerNames.recordsExpired, String(countOf(expired)));
   const { partition, baseOffset, recordCount, leaderEpoch } = appended.at(-1)!;
   call.setTermHeader(partition, leaderEpoch);
   call.setSessionHeader(view.topicId, [{ partition, offset: baseOffset + recordCount }]);

@@ -27,12 +27,16 @@ beforeEach(async () => {
 
 afterEach(() => node.close());
 
-function batchOf(values: readonly string[], producer?: { id: number; baseSequence: number }) {
+function batchOf(
+  values: readonly string[],
+  producer?: { id: number; baseSequence: number },
+  timestamp = 1_767_225_600_000,
+) {
   const records = values.map((value) => ({
     key: null,
     value: new TextEncoder().encode(value),
     headers: [],
-    timestamp: 1_767_225_600_000,
+    timestamp,
   }));
   const bytes = new Uint8Array(batchBytes(records));
   buildBatch(bytes, records, producer === undefined ? {} : { producer: { ...producer, epoch: 0 } });
@@ -98,6 +102,15 @@ test.each([
   stampCrc(stored, 0);
   const { status } = await node.ask(`POST ${path}`, joinBytes([stored, batchOf(["b"])]), asBatches);
   expect([status, await values()]).toEqual([400, []]);
+});
+
+const expired = async (body: Uint8Array) =>
+  (await node.ask(`POST ${path}`, body, asBatches)).headers.get("rivulet-records-expired");
+
+test("the answer counts the records of batches that retention takes at once", async () => {
+  const [old, young] = [batchOf(["a", "b"], undefined, 1_000), batchOf(["c"], undefined, -1)];
+  expect(await expired(joinBytes([old, young, old]))).toBe("4");
+  expect(await expired(young)).toBeNull();
 });
 
 test("at the end there is nothing, and the same offset to go on at", async () => {
