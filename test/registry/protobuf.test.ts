@@ -88,6 +88,29 @@ enum State {
     );
   });
 
+  test("keeps Confluent's inline rules, and the tags beside them, on the way through a descriptor", () => {
+    const written = proto3(`import "confluent/meta.proto"; message M {
+      option (confluent.message_meta).rules = { name: "whole" sql: "a <> ''" };
+      string a = 1 [(confluent.field_meta) = { tags: "PII" rules: [{ name: "long" doc: "why" expr: "size(this) > 3" }] }];
+    }`);
+    const read = protoOf(protobuf.formatted(written, "serialized")!);
+    for (const part of ["whole", "PII", "why", "size(this) > 3"])
+      expect(protobuf.canonical(read)).toContain(part);
+    expect(protobuf.normalized(read)).toBe(protobuf.normalized(written));
+  });
+
+  test.each([
+    ["Variant", ["type/variant"]],
+    ["Decimal", ["type/decimal"]],
+    ["Decimal", ["types/decimal"]],
+    ["Decimal", ["types/decimal", "type/decimal"]],
+  ])("may name Confluent's %s by %j without a reference", (name, paths) => {
+    const imports = paths.map((path) => `import "confluent/${path}.proto";`).join("");
+    const written = proto3(`${imports} message M { confluent.type.${name} a = 1; }`);
+    for (const { file } of [written, protoOf(protobuf.formatted(written, "serialized")!)])
+      expect(file.messages[0].fields[0].message?.name).toBe(name);
+  });
+
   test("can be had without extensions", () => {
     const schema = protoOf(
       "message M { option (x) = 1; extensions 5; } extend M { optional int32 e = 5; }",

@@ -65,14 +65,17 @@ const googleTypes = {
   timeofday: `message TimeOfDay { ${numbered("int32 hours, int32 minutes, int32 seconds, int32 nanos")} }`,
 };
 
+// An option with a member that is missing here stays out of the descriptor as a whole, with the tags by which clients mask fields.
 const meta = `package confluent; ${uses("descriptor")}
-  message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }
+  message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4; }
+  message Rule { ${numbered("string name, string doc, string expr, string sql")} }
   extend google.protobuf.FileOptions { Meta file_meta = 1088; }
   extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
   extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
   extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
   extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`;
 const decimal = `package confluent.type; message Decimal { ${numbered("bytes value, uint32 precision, int32 scale")} }`;
+const variant = "package confluent.type; message Variant { bytes metadata = 1; bytes value = 2; }";
 
 const texts = new Map<string, string>([
   ...Object.entries(googleTypes).map(
@@ -81,7 +84,8 @@ const texts = new Map<string, string>([
   ["confluent/meta.proto", meta],
   ["confluent/type/decimal.proto", decimal],
   // The path that Confluent's JavaScript client gives it.
-  ["confluent/types/decimal.proto", decimal],
+  ["confluent/types/decimal.proto", 'import public "confluent/type/decimal.proto";'],
+  ["confluent/type/variant.proto", variant],
 ]);
 
 /** The text or the (borrowed) descriptor of the file with this import path. */
