@@ -88,6 +88,27 @@ enum State {
     );
   });
 
+  test.each([
+    ["shop", ".confluent"],
+    ["io.confluent.shop", ".confluent"],
+    ["io.confluent.shop", "confluent"],
+  ])("in the package %s has the tags of (%s.field_meta)", (name, prefix) => {
+    const schema = proto3(`package ${name}; import "confluent/meta.proto";
+      message M { string a = 1 [(${prefix}.field_meta).tags = "PII"]; }`);
+    const texts = [
+      protobuf.canonical(schema),
+      protobuf.normalized(schema),
+      protobuf.formatted(schema, "serialized")!,
+      protobuf.formatted(schema, "ignore_extensions")!,
+    ];
+    const edit = { entityType: "sr_field", entityPath: "M.a", add: [], remove: ["PII"] } as const;
+    for (const read of texts.map((text) => protoOf(text))) {
+      expect(atob(protobuf.formatted(read, "serialized")!)).toContain("PII");
+      expect([...protobuf.entities(read)].flatMap(({ tags }) => tags)).toEqual(["PII"]);
+      expect(protobuf.tagged(read, [edit])).not.toContain("PII");
+    }
+  });
+
   test("keeps Confluent's inline rules, and the tags beside them, on the way through a descriptor", () => {
     const written = proto3(`import "confluent/meta.proto"; message M {
       option (confluent.message_meta).rules = { name: "whole" sql: "a <> ''" };

@@ -10,7 +10,7 @@ import { explain } from "./changes.ts";
 import { changesBetween } from "./compare.ts";
 import { link, type ProtobufSchema } from "./link.ts";
 import { normalize } from "./normalize.ts";
-import { isCustom } from "./options.ts";
+import { isCustom, plainName } from "./options.ts";
 import { parseFile } from "./parse.ts";
 import { printFile } from "./print.ts";
 import { editTags, entitiesIn } from "./tags.ts";
@@ -47,6 +47,6 @@ function removeExtensions(file: FileNode): void {
   for (const message of messagesIn(file)) Object.assign(message, { extends: [], extensions: [] });
   for (const holder of optionHolders(file))
     holder.options = holder.options.filter(
-      (option) => !isCustom(option) || option.name.startsWith("(confluent."),
+      (option) => !isCustom(option) || plainName(option).startsWith("(confluent."),
     );
 }

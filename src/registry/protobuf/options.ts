@@ -25,19 +25,23 @@ const descriptors = createRegistry(file_google_protobuf_descriptor);
 
 export const isCustom = ({ name }: Option): boolean => name.includes("(");
 
+/** The name of an option without the dot that may stand before a full name: `(.a.b).c` gives `(a.b).c`. */
+export const plainName = ({ name }: Option): string => name.replace(/^\(\./, "(");
+
 /** Sets an option on the site's owner. False if nothing defines the option, or the value does not fit it. */
 export function setOption(
   { owner, scope }: OptionSite,
   option: Option,
   { symbols, registry }: { readonly symbols: Symbols; readonly registry?: Registry },
 ): boolean {
+  // optionsOf() and tags.ts write full names without a dot in front. By protoc's rule alone, a package `io.confluent` would
+  // hide `confluent.field_meta`.
+  const extension = (name: string): string | undefined =>
+    symbols.find(name, { scope, kinds: ["extension"] }) ??
+    symbols.find(name, { scope: "", kinds: ["extension"] });
   const path = option.name
     .match(/\(.*?\)|\w+/g)!
-    .map((part) =>
-      part.startsWith("(")
-        ? `[${symbols.find(part.slice(1, -1), { scope, kinds: ["extension"] }) ?? ""}]`
-        : part,
-    );
+    .map((part) => (part.startsWith("(") ? `[${extension(part.slice(1, -1)) ?? ""}]` : part));
   const text = `${path.join("{")}: ${printValue(option.value)}${"}".repeat(path.length - 1)}`;
   const schema = schemaOf(owner);
   try {

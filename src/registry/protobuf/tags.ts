@@ -1,6 +1,7 @@
 // Inline tags of messages and fields: `tags` in the options (confluent.message_meta) and (confluent.field_meta).
 
 import { InvalidSchema, type TagEdit, type TaggedEntity } from "../format.ts";
+import { plainName } from "./options.ts";
 import { stringValue, type FileNode, type MessageNode, type Option, type Value } from "./tree.ts";
 
 const metaPath = "confluent/meta.proto";
@@ -30,7 +31,7 @@ export function editTags(file: FileNode, edit: TagEdit): void {
   const fields = meta.filter((field) => field.name !== "tags");
   if (tags.length > 0)
     fields.push({ name: "tags", value: { kind: "list", items: tags.map(stringValue) } });
-  holder.options = holder.options.filter((option) => !option.name.startsWith(name));
+  holder.options = holder.options.filter((option) => !plainName(option).startsWith(name));
   if (fields.length === 0) return;
   holder.options.push({ name, value: { kind: "message", fields } });
   if (!file.imports.some(({ path }) => path === metaPath)) file.imports.push({ path: metaPath });
@@ -47,9 +48,10 @@ function entityOf(
 /** The fields of the option `name`, whether it is set whole or field by field. */
 function metaOf(options: readonly Option[], name: string): Option[] {
   return options.flatMap((option) => {
-    if (option.name.startsWith(`${name}.`))
-      return [{ ...option, name: option.name.slice(name.length + 1) }];
-    return option.name === name && option.value.kind === "message" ? option.value.fields : [];
+    const written = plainName(option);
+    if (written.startsWith(`${name}.`))
+      return [{ ...option, name: written.slice(name.length + 1) }];
+    return written === name && option.value.kind === "message" ? option.value.fields : [];
   });
 }
 
