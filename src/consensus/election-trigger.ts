@@ -38,6 +38,10 @@ const offersPauseMs = 5_000;
 const stalledTicksMax = 100;
 /** In a later term, for a replay that still waits. Without any, replicas whose replays all wait elect at each tick. */
 const againTicksMax = 20;
+/** From the first failed read of a client to a handover, and between handovers: no replica may do better. */
+const failingMs = 10_000;
+/** Failures are remembered for so long, so that a preferred leader that gets its log back gives it up at the next one. */
+const failuresKeptMs = 10 * 60_000;
 
 /** Nodes that were offered the leadership of a term, and have not taken it; when the last one was, monotonic ms. */
 interface Offers {
@@ -47,6 +51,7 @@ interface Offers {
 }
 
 const noOffer: Offers = { term: 0, nodeIds: [], at: -Infinity };
+const noFailure = { lastAt: -Infinity, dueAt: Infinity };
 
 export interface ElectionTriggerParts extends ReplicaParts {
   /** Of a log that was just created: the node that shall lead it. */
@@ -71,6 +76,8 @@ export class ElectionTrigger {
   #offered = noOffer;
   /** The read that it last waited for as the leader, in which term, for how long, and how long it may. */
   #stalled = { read: 0, term: 0, ticks: 0, ticksMax: stalledTicksMax };
+  /** When a client's read has failed last, and from when on that means a handover; monotonic ms. */
+  #failures = noFailure;
 
   constructor(parts: ElectionTriggerParts) {
     this.#parts = parts;
@@ -171,7 +178,7 @@ export class ElectionTrigger {
   /** At each tick: a leader that cannot read its log, for its own replay or for a follower, hands over. Only this log is handed
    *  over, for the fault may lie in one file. True: it waits for a read, so the ticks must go on. */
   watchReads({ core }: RawNode<unknown>, feed: Pick<Applier, "loaded" | "applied">): boolean {
-    const { context, driver } = this.#parts;
+    const { driver } = this.#parts;
     const read = feed.loaded ? driver.awaitedRead : feed.applied + 1;
     if (core.role !== "leader" || read === 0) return false;
     const [before, anew] = [this.#stalled, { read, term: core.term, ticks: 0 }];
@@ -179,9 +186,21 @@ export class ElectionTrigger {
     // Its successor did no better. A handover stops the writes and throws a follower's page away; a replay goes on, and takes none.
     else if (core.term !== before.term)
       this.#stalled = { ...anew, ticksMax: feed.loaded ? 2 * before.ticksMax : againTicksMax };
-    else if (++before.ticks > before.ticksMax)
-      this.handOver((nodeId) => context.liveness?.canLead(nodeId) === true);
+    else if (++before.ticks > before.ticksMax) this.#handOverToAny();
     return true;
+  }
+
+  /** The disk has failed a client's read. Clients ask the leader, so one whose reads go on failing hands over. */
+  readFailed(): void {
+    const now = this.#parts.context.world.monotonic();
+    const { lastAt, dueAt } = this.#failures;
+    const isFirst = now - lastAt > failuresKeptMs;
+    const waitsAnew = isFirst || (now >= dueAt && this.#handOverToAny() === "offered");
+    this.#failures = { lastAt: now, dueAt: waitsAnew ? now + failingMs : dueAt };
+  }
+
+  #handOverToAny(): "offered" | "waits" {
+    return this.handOver((nodeId) => this.#parts.context.liveness?.canLead(nodeId) === true);
   }
 
   /** A successor needs the very appends that do not arrive. So when an offer has failed, the others elect one among themselves,

@@ -88,6 +88,8 @@ export interface HostOptions extends CopyRate {
   readonly onAwaited?: (learner: AwaitedLearner) => void;
   /** A replay is about to pass over this entry of the metadata, which nobody has. What it throws ends the replay. */
   readonly onLostCommand?: (index: number) => void;
+  /** The disk has failed a client's read, each time. */
+  readonly onReadFailed?: (logId: string, detail: string) => void;
   /** Keeps records that a replica here has and its log has lost; left out: they go with the replica. */
   readonly keep?: KeepBatches;
   /** The same for records that are not known to be committed. */
@@ -157,6 +159,7 @@ export class Host implements ReplicaHost {
       mending: new Mending({ world, journal, sender, nodeId, onEnd }),
       learnerWaits: new LearnerWaits(world, options.onAwaited),
       onLostCommand: options.onLostCommand,
+      onReadFailed: options.onReadFailed,
       relays: new Relays({ journal, sender, catchUp, numberOf: (id) => this.#numbers.get(id) }),
       catchUp,
       nodeId,

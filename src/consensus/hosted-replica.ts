@@ -357,6 +357,11 @@ export class HostedReplica implements Replica, LivenessListener {
     this.#stepAside(this.#findDamage());
   }
 
+  readFailed(detail: string): void {
+    this.#context.onReadFailed?.(this.logId, detail);
+    if (this.#takesPart) this.#elections.readFailed();
+  }
+
   /** While it is damaged: with no leader to replace it, it fetches what it lacks, and may then lead like any other. */
   async mend(): Promise<void> {
     const { mending } = this.#context;

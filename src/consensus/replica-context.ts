@@ -40,6 +40,7 @@ export interface ReplicaContext {
   readonly learnerWaits: LearnerWaits;
   /** See HostOptions. */
   readonly onLostCommand?: ((index: number) => void) | undefined;
+  readonly onReadFailed?: ((logId: string, detail: string) => void) | undefined;
   readonly relays: Relays;
   readonly nodeId: number;
   /** What is known of the other nodes; null: this node is alone. */

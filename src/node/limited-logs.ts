@@ -1,4 +1,4 @@
-// Lines of the node's log that may come in floods: the HTTP door's answers, and unexpected errors.
+// Lines of the node's log that may come in floods: the HTTP door's answers, failed reads, and unexpected errors.
 //
 // Promise: a flood of refusals hides no unexpected error, for each kind has its own quota. At debug level nothing is left out.
 
@@ -18,6 +18,16 @@ export function answerLog(log: Log, world: World): (line: DoorLogLine) => void {
     const counted = (level === "error" ? errors : others).take();
     if (counted !== null)
       log.write(level, message, { ...line, traceparent: traceparent ?? undefined, ...counted });
+  };
+}
+
+/** Another replica may serve the client, and then nothing else tells of the disk. */
+export function failedReadLog(log: Log, world: World): (logId: string, detail: string) => void {
+  const quota = new LogQuota(world, 3);
+  return (logId, detail) => {
+    const counted = quota.take();
+    if (counted !== null)
+      log.write("error", "A read has failed", { log: logId, detail, ...counted });
   };
 }
 

@@ -61,6 +61,7 @@ import {
   readModelFile,
   type Identity,
 } from "./data-folder.ts";
+import { failedReadLog } from "./limited-logs.ts";
 import { metadataCopyIn } from "./metadata-copy.ts";
 import { MetadataLoss } from "./metadata-loss.ts";
 import { handOver } from "./handover.ts";
@@ -413,6 +414,7 @@ async function openCore(parts: Parts, network: PeerNetwork | null, begun: Begun)
     clock: clockOptions(opened.dir, log),
     onAwaited: tellAwaited(log),
     onLostCommand: (index) => loss.onLostCommand(index, journal),
+    onReadFailed: failedReadLog(log, world),
     ...ways,
     ...(opened.dir !== null && { keep: setAsideIn(opened.dir, spareBytes) }),
     unconfirmed,

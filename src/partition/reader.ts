@@ -117,7 +117,7 @@ export class Reader {
 
   /** The journal names damage by log id and index, which tell a consumer nothing. */
   #refuseRead(thrown: unknown): Refusal {
-    const refusal = refusalOf(thrown);
+    const refusal = this.#reported(thrown);
     const { offset: first, nextOffset } = refusal.members ?? {};
     if (refusal.code !== "storage_damaged" || typeof first !== "number") return refusal;
     const { place, replica } = this.#parts;
@@ -129,6 +129,12 @@ export class Reader {
     const advice = Number(nextOffset) > first ? `. ${go} on from offset ${Number(nextOffset)}` : "";
     const detail = `Cannot read offset ${first} of ${name}: it is damaged (${refusal.detail})${advice}`;
     return { ...refusal, detail };
+  }
+
+  #reported(thrown: unknown): Refusal {
+    const refusal = refusalOf(thrown);
+    if (refusal.code === "storage_failed") this.#parts.replica.readFailed(refusal.detail);
+    return refusal;
   }
 
   /** null: there is none. */
@@ -171,7 +177,7 @@ export class Reader {
       await this.#checkBefore(record?.offset ?? replica.highWatermark);
       return record;
     } catch (thrown) {
-      const refusal = refusalOf(thrown);
+      const refusal = this.#reported(thrown);
       // Retention or a deletion has taken the entry at which it stood.
       const isOvertaken =
         refusal.code === "offset_out_of_range" && this.#stored.logStart !== storedStart;

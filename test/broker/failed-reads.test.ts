@@ -1,4 +1,4 @@
-// Reads that the disk fails now and gives later, while a replica loads its state.
+// Reads that the disk fails: while a replica loads its state, and for the clients of a leader.
 
 import { expect, spyOn, test } from "bun:test";
 import { storageFault } from "../../src/journal/disk.ts";
@@ -70,4 +70,61 @@ test.each([
     return fails ? Promise.reject(storageFault("read", new Error("EIO"))) : read.apply(this, of);
   });
   expect(await cluster.until(first.start().then(() => "started", String))).toContain(why);
+});
+
+/** Three nodes with two records. */
+async function threeNodes() {
+  const cluster = await BrokerCluster.of(3);
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicationFactor: 3 })));
+  for (const value of ["a", "b"]) must(await cluster.until(cluster.append(1, "t", [value])));
+  await cluster.world.run(1_000);
+  const leader = cluster.leaderOf("t")!;
+  const failReads = (node: typeof leader) =>
+    spyOn(node.journal, "read").mockImplementation(() =>
+      Promise.reject(storageFault("read", new Error("EIO"))),
+    );
+  return { cluster, leader, failReads };
+}
+
+test.each(["fetch", "search"])("a leader whose disk fails each %s hands over", async (verb) => {
+  const { cluster, leader, failReads } = await threeNodes();
+  using _ = failReads(leader);
+  const search = () =>
+    leader.broker.records.listOffsets([{ topic: "t", partition: 0, at: { timestamp: 0 } }]);
+  const fails = async () =>
+    JSON.stringify(
+      await cluster.until<unknown>(verb === "fetch" ? cluster.read(leader.nodeId, "t") : search()),
+    ).includes("storage_failed");
+  const failed: boolean[] = [];
+  for (let seconds = 0; seconds < 20; seconds += 4) {
+    failed.push(await fails());
+    await cluster.world.run(4_000);
+  }
+  expect(failed).toEqual([true, true, true, true, false]);
+  expect(cluster.leaderOf("t")).not.toBe(leader);
+});
+
+test("a leader stays whose reads fail for a moment, long after the last time", async () => {
+  const { cluster, leader, failReads } = await threeNodes();
+  using _ = failReads(leader);
+  for (const ms of [1_000, 11 * 60_000, 1_000]) {
+    expect(await cluster.until(cluster.read(leader.nodeId, "t"))).toBe("storage_failed");
+    await cluster.world.run(ms);
+    expect(cluster.leaderOf("t")).toBe(leader);
+  }
+});
+
+test("where no replica can be read, writes go on between few handovers", async () => {
+  const { cluster, failReads } = await threeNodes();
+  using failing = new DisposableStack();
+  for (const node of cluster.nodes) failing.use(failReads(node));
+  const leaders: unknown[] = [];
+  for (let ms = 0; ms < 60_000; ms += 200) {
+    const leader = cluster.leaderOf("t");
+    if (leader !== null && leader !== leaders.at(-1)) leaders.push(leader);
+    expect(await cluster.until(cluster.read(1, "t"))).toBe("storage_failed");
+    if (ms % 2_000 === 0) must(await cluster.until(cluster.append(2, "t", ["c"])));
+    await cluster.world.run(200);
+  }
+  expect(leaders.length).toBeWithin(2, 18);
 });

@@ -61,6 +61,7 @@ class ScriptedReplica implements Replica {
     return this.host.now();
   }
   lookForDamage(): void {}
+  readFailed(): void {}
   wake(): void {
     queueMicrotask(() => this.machine.onTurn?.());
   }

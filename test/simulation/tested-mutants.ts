@@ -357,6 +357,13 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/consensus/damage.test.ts",
   },
   {
+    id: "a leader that fails its clients' reads stays in office",
+    file: "src/consensus/hosted-replica.ts",
+    find: "if (this.#takesPart) this.#elections.readFailed();",
+    replace: "",
+    test: "test/broker/failed-reads.test.ts",
+  },
+  {
     id: "a stand-in that cannot replay its log sends no state",
     file: "src/consensus/snapshot-source.ts",
     find: "!feed.hasState",
