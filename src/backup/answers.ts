@@ -1,9 +1,11 @@
 // A node's side of backups and restores: reads a question (protocol.ts) and has it answered.
 
 import { Packr } from "msgpackr";
+import { Rejection } from "../durable-streams/rejection.ts";
 import { Fault } from "../errors.ts";
 import { clusterIdOf, type MirrorParts } from "../mirror/site.ts";
 import type { Asked, Asker } from "../mirror/source.ts";
+import { S2Error } from "../s2/errors.ts";
 import { unpackFromStranger } from "../bytes/message-pack.ts";
 import { restoreAccess, setAudience } from "./access.ts";
 import { finish, takeCut } from "./cut.ts";
@@ -28,8 +30,8 @@ const handlers: {
   sum,
   group: restoreGroup,
   open,
-  streams: restoreStreams,
-  s2Streams: restoreS2Streams,
+  streams: (asked, question) => restoreStreams(asked, question).catch(throwAsFault),
+  s2Streams: (asked, question) => restoreS2Streams(asked, question).catch(throwAsFault),
   access: restoreAccess,
   audience: setAudience,
 };
@@ -54,4 +56,14 @@ export function backupAnswers(parts: MirrorParts): AnswerBackup {
     const checked = exchanges[verb].question(question, verb) as never;
     return new Uint8Array(packr.pack(await handlers[verb]({ ...parts, ...by }, checked)));
   };
+}
+
+/** The catalogs of streams refuse in their own protocols' ways, which this route would take for bugs. */
+function throwAsFault(thrown: unknown): never {
+  if (!(thrown instanceof Rejection || thrown instanceof S2Error)) throw thrown;
+  const { message } = thrown instanceof S2Error ? (thrown.body as { message: string }) : thrown;
+  // Those before it in the question may be restored.
+  throw new Fault("invalid_request", `Cannot restore a stream: ${message}`, {
+    sideEffects: "unknown",
+  });
 }

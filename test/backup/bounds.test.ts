@@ -81,3 +81,24 @@ test("a group comes back with a heartbeat interval above its session timeout", a
   const own = told.configs.filter(({ isOwn }) => isOwn);
   expect(own).toMatchObject(configs.map(([name, value]) => ({ name, value })));
 });
+
+test("a stream that no door would have made is refused with the reason", async () => {
+  await using site = await startSite();
+  const topicId = crypto.randomUUID();
+  const lifetime = { state: "live", ttlSeconds: null, expiresAt: null } as const;
+  const stream = { ...lifetime, path: "a\0b", topicId, contentType: "text/plain", fork: null };
+  expect(
+    await site.cluster.ask("streams", { streams: [stream] }).catch((thrown) => thrown),
+  ).toMatchObject({
+    code: "invalid_request",
+    message: expect.stringContaining("Cannot restore a stream: A path must have"),
+  });
+  const basin = { name: "my-basin", createdAt: 0, location: null, config: {} };
+  const s2Stream = { basin, name: "..", topicId, createdAt: 0, config: {}, fence: undefined };
+  expect(
+    await site.cluster.ask("s2Streams", { streams: [s2Stream] }).catch((thrown) => thrown),
+  ).toMatchObject({
+    code: "invalid_request",
+    message: expect.stringContaining("Cannot restore a stream: A stream's name has"),
+  });
+});
