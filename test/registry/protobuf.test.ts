@@ -120,6 +120,17 @@ enum State {
     expect(protobuf.normalized(read)).toBe(protobuf.normalized(written));
   });
 
+  test("keeps tags beside a member that a later meta.proto has added", () => {
+    const written = proto3(`import "confluent/meta.proto"; message M {
+      string a = 1 [(confluent.field_meta) = { tags: ["PII", "EU"] later: { x: 1 } }];
+    }`);
+    const read = protoOf(protobuf.formatted(written, "serialized")!);
+    expect(protobuf.canonical(read)).toMatch(/"PII",\s+"EU"/);
+    const normalized = protobuf.normalized(written);
+    expect(normalized.match(/PII|later/g)).toEqual(["PII", "later"]);
+    expect(protobuf.normalized(protoOf(normalized))).toBe(normalized);
+  });
+
   test.each([
     ["Variant", ["type/variant"]],
     ["Decimal", ["type/decimal"]],

@@ -65,7 +65,6 @@ const googleTypes = {
   timeofday: `message TimeOfDay { ${numbered("int32 hours, int32 minutes, int32 seconds, int32 nanos")} }`,
 };
 
-// An option with a member that is missing here stays out of the descriptor as a whole, with the tags by which clients mask fields.
 const meta = `package confluent; ${uses("descriptor")}
   message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4; }
   message Rule { ${numbered("string name, string doc, string expr, string sql")} }

@@ -136,10 +136,10 @@ class Linker {
 
   /** Without a registry the standard options, which linking needs; with one the custom options, which need linking. */
   #setOptions({ sites, symbols }: Described, registry?: FileRegistry): void {
+    const known = { symbols, registry, limit: this.#limit };
     for (const site of sites) {
       const due = site.options.filter((option) => isCustom(option) === (registry !== undefined));
-      this.#limit.spend(50 * due.length);
-      const left = due.filter((option) => !setOption(site, option, { symbols, registry }));
+      const left = due.flatMap((option) => setOption(site, option, known));
       if (left.length > 0)
         this.#uninterpreted.set(site.owner, [
           ...(this.#uninterpreted.get(site.owner) ?? []),

@@ -6,6 +6,7 @@ import type { DescExtension, DescField, DescMessage, Message, Registry } from "@
 import { fromText, toText } from "@bufbuild/protobuf/txtpb";
 import { file_google_protobuf_descriptor } from "@bufbuild/protobuf/wkt";
 
+import type { WorkLimit } from "../work-limit.ts";
 import { parseTextFormat } from "./parse.ts";
 import { printValue } from "./print.ts";
 import type { Symbols } from "./symbols.ts";
@@ -28,12 +29,33 @@ export const isCustom = ({ name }: Option): boolean => name.includes("(");
 /** The name of an option without the dot that may stand before a full name: `(.a.b).c` gives `(a.b).c`. */
 export const plainName = ({ name }: Option): string => name.replace(/^\(\./, "(");
 
-/** Sets an option on the site's owner. False if nothing defines the option, or the value does not fit it. */
-export function setOption(
+interface Known {
+  readonly symbols: Symbols;
+  readonly registry?: Registry | undefined;
+  readonly limit: WorkLimit;
+}
+
+/** Sets an option on the site's owner; answers what is left of it, because nothing defines it or the value does not fit. Of
+ *  Confluent's meta options each member is set that fits: an unknown one must not hide the tags by which clients mask a field. */
+export function setOption(site: OptionSite, option: Option, known: Known): readonly Option[] {
+  if (setWhole(site, option, known)) return [];
+  const { name, value } = option;
+  if (value.kind !== "message" || !/^\(confluent\.\w+_meta\)$/.test(plainName(option)))
+    return [option];
+  // No meta.proto has extensions, and their names cannot follow a dot.
+  if (value.fields.some((member) => member.name.startsWith("["))) return [option];
+  const left = value.fields
+    .map((member) => ({ ...member, name: `${name}.${member.name}` }))
+    .filter((member) => !setWhole(site, member, known));
+  return left.length === value.fields.length ? [option] : left;
+}
+
+function setWhole(
   { owner, scope }: OptionSite,
   option: Option,
-  { symbols, registry }: { readonly symbols: Symbols; readonly registry?: Registry },
+  { symbols, registry, limit }: Known,
 ): boolean {
+  limit.spend(50);
   // optionsOf() and tags.ts write full names without a dot in front. By protoc's rule alone, a package `io.confluent` would
   // hide `confluent.field_meta`.
   const extension = (name: string): string | undefined =>
