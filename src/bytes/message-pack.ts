@@ -28,6 +28,15 @@ export const unpackFromPeer = (bytes: Uint8Array): Unpacked => checked(bytes, un
 export const unpackFromStranger = (bytes: Uint8Array, valuesMax = 200_000): Unpacked =>
   checked(bytes, () => withObjects(withMaps.unpack(bytes)), valuesMax);
 
+/** What a log holds, without the look at its lengths; its shape is the reader's to check. null: nothing, or no MessagePack. */
+export function unpackOrNull(bytes: Uint8Array | null): unknown {
+  try {
+    return bytes && unpack(bytes);
+  } catch {
+    return null;
+  }
+}
+
 /** What was read, if it is a list; else an empty one. */
 export const itemsOf = (read: Unpacked): readonly unknown[] =>
   read.ok && Array.isArray(read.value) ? read.value : [];

@@ -10,9 +10,9 @@
 // what a configuration means (raft/), when it is written (configurations.ts).
 
 import { pack } from "msgpackr/pack";
-import { unpack } from "msgpackr/unpack";
 
 import type { ConfState, NodeId } from "../../raft/types.ts";
+import { unpackOrNull } from "../bytes/message-pack.ts";
 import { Fault } from "../errors.ts";
 import { raftIdOf, replicaOf } from "./identity.ts";
 import type { InitialMembers, Members } from "./replica.ts";
@@ -86,7 +86,7 @@ export function encodeConfiguration({ state, index, changes }: KnownConfiguratio
 
 /** Throws storage_damaged for anything else. */
 export function decodeConfiguration(bytes: Uint8Array): KnownConfiguration {
-  const values: unknown = unpack(bytes);
+  const values = unpackOrNull(bytes);
   if (!Array.isArray(values) || values.length < 5 || !values.slice(0, 4).every(Array.isArray)) {
     throw new Fault("storage_damaged", "Cannot read Raft configuration: seven columns are wanted");
   }

@@ -6,7 +6,6 @@
 // that the leader leaves by itself. decode(encode(c)) equals c. Left to others: whether the change is wise (cluster).
 
 import { pack } from "msgpackr/pack";
-import { unpack } from "msgpackr/unpack";
 
 import type {
   ConfChange,
@@ -15,6 +14,7 @@ import type {
   ConfState,
   Transition,
 } from "../../raft/types.ts";
+import { unpackOrNull } from "../bytes/message-pack.ts";
 import { Fault } from "../errors.ts";
 import { nodeOf, raftIdOf } from "./identity.ts";
 import type { MembersTarget } from "./replica.ts";
@@ -50,7 +50,7 @@ export function encodeChange({ transition, steps }: ConfChange): Uint8Array {
 
 /** Throws storage_damaged. */
 export function decodeChange(meta: Uint8Array | null): ConfChange {
-  const values: unknown = meta === null ? null : unpack(meta);
+  const values = unpackOrNull(meta);
   if (!Array.isArray(values) || values.length !== 2 || !Array.isArray(values[1])) {
     throw new Fault(
       "storage_damaged",

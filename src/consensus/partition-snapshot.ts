@@ -10,9 +10,9 @@
 // before the last (state-sending.ts, state-store.ts).
 
 import { pack } from "msgpackr/pack";
-import { unpack } from "msgpackr/unpack";
 
 import type { Snapshot } from "../../raft/types.ts";
+import { unpackOrNull } from "../bytes/message-pack.ts";
 import type { LogStart, StatePart } from "../journal/journal.ts";
 import { logIndex, offset, term, type LogIndex, type Offset } from "../quantities.ts";
 
@@ -74,13 +74,8 @@ export function openSnapshot({ index, term: at, data }: Snapshot): InstalledSnap
 type Values = [number, number, number, number, number, number, number, Uint8Array];
 
 function valuesIn(data: unknown): Values | null {
-  if (!(data instanceof Uint8Array)) return null;
-  try {
-    const values: unknown = unpack(data);
-    return isValues(values) ? values : null;
-  } catch {
-    return null;
-  }
+  const values = data instanceof Uint8Array ? unpackOrNull(data) : null;
+  return isValues(values) ? values : null;
 }
 
 function isValues(values: unknown): values is Values {

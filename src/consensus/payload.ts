@@ -6,9 +6,9 @@
 // Left to others: who holds the batch's slice (raft-driver.ts, then the journal).
 
 import { pack } from "msgpackr/pack";
-import { unpack } from "msgpackr/unpack";
 
 import type { ConfChange, Entry } from "../../raft/types.ts";
+import { unpackOrNull } from "../bytes/message-pack.ts";
 import { Fault } from "../errors.ts";
 import { entryKinds, type LogEntry, type LogStart } from "../journal/journal.ts";
 import { logIndex, offset, term, type Offset } from "../quantities.ts";
@@ -51,7 +51,7 @@ export function logStartOf(entry: LogEntry): LogStart {
 export const keptFromOf = (entry: LogEntry): number | null => logStartNumbers(entry).at(3) ?? null;
 
 function logStartNumbers({ meta, index }: LogEntry): readonly number[] {
-  const values: unknown = meta === null ? null : unpack(meta);
+  const values = unpackOrNull(meta);
   if (Array.isArray(values) && [3, 4].includes(values.length) && values.every(Number.isSafeInteger))
     return values as number[];
   const detail = `Cannot apply log-start entry ${index}: its meta is not three or four numbers`;

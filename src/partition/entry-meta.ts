@@ -11,8 +11,8 @@
 // skipped, for a state that skips is a state that differs. Left to others: what follows from it (partition-state.ts).
 
 import { pack } from "msgpackr/pack";
-import { unpack } from "msgpackr/unpack";
 
+import { unpackOrNull } from "../bytes/message-pack.ts";
 import { Fault } from "../errors.ts";
 import type { LogEntry } from "../journal/journal.ts";
 import { abortedColumns, abortedOf, type Settlement } from "./aborted-transactions.ts";
@@ -58,7 +58,7 @@ export function encodeDataMeta(meta: DataMeta, entryBaseOffset: number): Uint8Ar
 
 export function decodeDataMeta(entry: LogEntry): DataMeta {
   if (entry.meta === null) return noMeta;
-  const meta: unknown = unpack(entry.meta);
+  const meta = unpackOrNull(entry.meta);
   const fields: { [name in keyof DataMeta]?: unknown } = Array.isArray(meta)
     ? { receipts: meta, serials: [] }
     : (meta ?? {});
@@ -86,7 +86,7 @@ export function encodeCommand(command: PartitionCommand): Uint8Array {
 }
 
 export function decodeCommand(entry: LogEntry): PartitionCommand {
-  const values: unknown = entry.meta === null ? null : unpack(entry.meta);
+  const values = unpackOrNull(entry.meta);
   const [kind, value, more]: readonly unknown[] = Array.isArray(values) ? values : [];
   if (kind === "fence" && (value === null || typeof value === "string"))
     return { kind, token: value };
