@@ -95,6 +95,9 @@ export class PartitionState {
   /** Behind the last records that this state has missed, by damage or because it began without a state; null: it has not begun.
    *  An object may have them, if it was uploaded before they were lost. Its entry lies behind them, perhaps behind a snapshot too. */
   #missedEnd: number | null = null;
+  /** Where a replay without a state began. Compaction keeps its last batch also if that was aborted: it may lie before, and what ends it
+   *  behind. Not saved, for the replay meets that end before a state can be. */
+  #beganAt = 0;
   #manifest: Manifest | null = null;
   #seal = firstSeal;
   readonly #onOutcome: ((outcome: OutcomeAtLoss) => void) | undefined;
@@ -199,6 +202,7 @@ export class PartitionState {
     assert(entry.time >= this.#time, () => `Entry time ran back: ${this.#time} to ${entry.time}`);
     this.#time = entry.time;
     if (this.#appliedEnd === 0) this.#forgetFrom(entry.baseOffset);
+    if (this.#missedEnd === null) this.#beganAt = entry.baseOffset;
     this.#missedEnd ??= entry.baseOffset;
     this.#markersEnd = Math.min(this.#markersEnd, entry.baseOffset);
     this.keys.expire(entry.time);
@@ -292,6 +296,7 @@ export class PartitionState {
   #restoreTransactions({ transactions, missedEnd = 0 }: PartitionSnapshot): void {
     this.#appliedEnd = 0;
     this.#missedEnd = missedEnd;
+    this.#beganAt = 0;
     this.#markersEnd = transactions === undefined ? 0 : Infinity;
     this.#aborted = new AbortedTransactions(
       listIn(transactions?.aborted),
@@ -363,6 +368,7 @@ export class PartitionState {
 
   #applyLoss(batch: Uint8Array): void {
     this.#missedEnd = nextOffsetAt(batch, 0);
+    this.#aborted.mayLackBefore(this.#beganAt);
     for (const ended of endedAtLoss(batch, this.producers.open))
       this.#endAtLoss(ended, nextOffsetAt(batch, 0));
   }
@@ -409,6 +415,7 @@ export class PartitionState {
   }
 
   #abort({ producerId, baseOffset: markerOffset }: BatchHeader): void {
+    this.#aborted.mayLackBefore(this.#beganAt);
     const firstOffset = this.producers.get(producerId)?.transaction?.firstOffset ?? -1;
     if (firstOffset >= 0) this.#addAborted({ producerId, firstOffset, markerOffset });
   }

@@ -1,9 +1,11 @@
 // Transactions of a node that has lost its newest flat file, and whose producers live on.
 
+import { Database } from "bun:sqlite";
 import { afterEach, beforeEach, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { connect } from "../../edge/client/client.ts";
 import { transactionsTopic } from "../../src/broker/coordinators.ts";
 import { PartitionLog } from "../../src/broker/partition-log.ts";
 import * as afterLoss from "../../src/broker/transactions-after-loss.ts";
@@ -256,4 +258,28 @@ test("a refused step is done at the next start", async () => {
   await start();
   expect(await writer.end("commit")).toMatchObject({ ok: false });
   expect(existsSync(lossFile(dir))).toBe(false);
+});
+
+test("an aborted batch that compaction has left as its last stays aborted without the state", async () => {
+  const [aborted, open] = [await writerOf("aborted", 2), await writerOf("open", 2)];
+  await aborted.send("aborted", [0]);
+  await open.send("holds the pass up", [0]);
+  await aborted.end("abort");
+  await stop();
+  await start({ settings: { "log.cleaner.backoff.ms": "50" } });
+  await connect(node.url).admin.alterConfigs(topic, { "cleanup.policy": "compact" });
+  await until("a pass", async () =>
+    /^rivulet_compaction_passes_total [1-9]/m.test(
+      await (await fetch(`${node.url}/metrics`)).text(),
+    ),
+  );
+  await stop();
+  const [journal, segments] = [join(dir, "journal"), join(dir, "journal", "segments")];
+  for (const name of readdirSync(journal)) if (name !== "segments") rmSync(join(journal, name));
+  for (const name of readdirSync(segments).filter((one) => one.endsWith(".db"))) {
+    using segment = new Database(join(segments, name));
+    segment.run("DELETE FROM state");
+  }
+  await start({ acceptLoss: true });
+  expect(await committedValues()).toEqual([]);
 });
