@@ -82,7 +82,8 @@ export function openCatalogue(path: string): Catalogue {
       db = openSqlite(path, "rw");
       if (hasKnownSchema(db) && isWhole(db)) return catalogueOf(db);
     } catch (error) {
-      if (!(error instanceof Fault) || error.code === "storage_full") throw error;
+      if (!(error instanceof Fault) || ["storage_full", "overloaded"].includes(error.code))
+        throw error;
       isShort = lacksDescriptors();
     }
     db?.close();

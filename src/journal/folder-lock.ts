@@ -42,17 +42,21 @@ export class FolderLock {
       writeFileSync(`${path}.tmp`, `${JSON.stringify(owner)}\n`);
       renameSync(`${path}.tmp`, path);
     } catch {
-      rmSync(path, { force: true });
+      this.#unannounce();
     }
   }
 
   release(): void {
+    this.#unannounce();
+    letGo(this.#connection);
+  }
+
+  #unannounce(): void {
     try {
       rmSync(join(this.#dir, "lock.json"), { force: true });
     } catch {
-      // It stays, as after kill -9. A disk that fails here has ended the node too, and that fault is the one to tell.
+      // It stays, as after kill -9. A disk that fails here ends the node too, and that fault is the one to tell.
     }
-    letGo(this.#connection);
   }
 }
 

@@ -26,7 +26,7 @@ export function absentSegments(folder: string, catalogue: Catalogue): AbsentSegm
   return { names, givenUp: catalogue.givenUp() };
 }
 
-/** Throws storage_full or storage_failed. */
+/** Throws storage_full, storage_failed or overloaded. */
 export function noteAbsent(cataloguePath: string, { names, givenUp }: AbsentSegments): void {
   if (names.length === 0) return;
   const catalogue = openCatalogue(cataloguePath);

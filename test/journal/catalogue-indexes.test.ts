@@ -79,3 +79,13 @@ test.each([
   other.close();
   expect(openCatalogue(other.path).files().length).toBe(outcome === "keeps" ? 1 : 0);
 });
+
+test("a catalogue that somebody else holds locked is not deleted", () => {
+  const path = join(dir, "held");
+  writeFileSync(path, whole);
+  const other = openSqlite(path, "rw");
+  other.exec("BEGIN IMMEDIATE");
+  expect(() => openCatalogue(path)).toThrow(expect.objectContaining({ code: "overloaded" }));
+  other.exec("ROLLBACK");
+  expect(openCatalogue(path).names()).toEqual([head.name]);
+}, 60_000);
