@@ -230,10 +230,6 @@ export const stoppingFault = (): Fault => new Fault("shutting_down", "The node i
 export const isDamaged = (thrown: unknown): thrown is Fault & { code: "storage_damaged" } =>
   thrown instanceof Fault && thrown.code === "storage_damaged";
 
-/** Of a read: the fault lies with one node's disk. */
-export const isUnreadable = ({ code }: Refusal): boolean =>
-  code === "storage_damaged" || code === "storage_failed";
-
 export const messageOf = (thrown: unknown): string =>
   thrown instanceof Error ? thrown.message : String(thrown);
 

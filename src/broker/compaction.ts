@@ -67,7 +67,7 @@ export class Compaction {
     this.#timer?.cancel();
   }
 
-  /** Of lasting faults, as they were known when the last round began. */
+  /** Of lasting faults and failed reads, as they were known when the last round began. */
   warnings(): readonly string[] {
     if (this.#stuck.length === 0) return [];
     const [{ logId, reason }] = this.#stuck;
@@ -138,10 +138,11 @@ export class Compaction {
       if (policy !== null) await work(policy);
     } catch (error) {
       if (!(error instanceof Fault)) throw error;
-      // Damage and a disk's faults show in the journal's health; a later round tries again.
       if (!of.topic.deleted) this.failures += 1;
-      if (!lastingFaults.has(error.code)) return;
-      const rounds = backoff === undefined ? 1 : Math.min(2 * backoff.rounds, backoffRoundsMax);
+      const isLasting = lastingFaults.has(error.code);
+      // A segment that cannot be read does not show in the journal's health, as the disk's other faults do.
+      if (!isLasting && error.code !== "storage_failed") return;
+      const rounds = backoff && isLasting ? Math.min(2 * backoff.rounds, backoffRoundsMax) : 1;
       const reason = of.state.damage.length > 0 ? null : error.message;
       this.#backoffs.set(of.state, { rounds, untilRound: this.#rounds + rounds, reason });
     }

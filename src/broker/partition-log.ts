@@ -14,11 +14,12 @@
 // Left to others: what the leader decides (src/partition), topics, waiting.
 
 import { lengthOf } from "../bytes/join.ts";
-import { doubted, refusalOf, isUnreadable, type Refusal } from "../errors.ts";
+import { doubted, refusalOf, type Refusal } from "../errors.ts";
 import { givenUp, rememberCaller } from "../leaving.ts";
 import { PageSize } from "../page-size.ts";
 import {
   emptyBounds,
+  goesOnAtLeader,
   readEnd,
   type Freshness,
   type Isolation,
@@ -420,7 +421,7 @@ export class PartitionLog {
   /** Of the replica here; what is damaged in it, or its disk does not give, is whole elsewhere. */
   #read(here: Partition, from: LogFetch): Read | Promise<Read> {
     const mended = (read: Read): Read | Promise<Read> =>
-      !read.ok && isUnreadable(read) && !here.leads ? this.#fetchLed(from) : read;
+      !read.ok && goesOnAtLeader(read, from) && !here.leads ? this.#fetchLed(from) : read;
     const { offset, maxBytes, isolation } = from;
     const read = here.fetch({ offset, maxBytes, isolation, consistency: "local" });
     return read instanceof Promise ? read.then(mended) : mended(read);

@@ -153,6 +153,10 @@ export function readEnd(
   return isolation === "uncommitted" ? bounds.highWatermark : bounds.lastStableOffset;
 }
 
+/** After a follower's refusal. One whose disk fails is neither compacted nor replaced, however long that lasts: see `compacted`. */
+export const goesOnAtLeader = ({ code }: Refusal, { compacted }: LogFetch): boolean =>
+  code === "storage_damaged" || (code === "storage_failed" && compacted !== true);
+
 export interface LogFetch extends Freshness {
   /** The records of a replica that lags must not be continued at the leader, whose tombstones for them may be gone. */
   readonly compacted?: boolean;

@@ -1,8 +1,10 @@
 // Reads that the disk fails: while a replica loads its state, and for the clients of a leader.
 
 import { expect, spyOn, test } from "bun:test";
+import { privateSlice } from "../../src/bytes/slab-pool.ts";
 import { storageFault } from "../../src/journal/disk.ts";
 import { Reading } from "../../src/journal/reading.ts";
+import { batchBytes, buildBatch } from "../../src/records/batch-builder.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 
@@ -127,4 +129,54 @@ test("where no replica can be read, writes go on between few handovers", async (
     await cluster.world.run(200);
   }
   expect(leaders.length).toBeWithin(2, 18);
+});
+
+const fail = () => Promise.reject(storageFault("read", new Error("EIO")));
+
+/** A follower gives a deleted key's value, but fails the reads behind it and so its compaction. The others have dropped the tombstone. */
+async function uncompactedFollower() {
+  const cluster = await BrokerCluster.of(3, { settings: { "log.cleaner.backoff.ms": "500" } });
+  const broker = cluster.broker(1);
+  const configs = {
+    "cleanup.policy": "compact",
+    "min.cleanable.dirty.ratio": "0",
+    "delete.retention.ms": "1000",
+  };
+  must(await cluster.until(broker.topics.create({ name: "t", replicas: [[1, 2, 3]], configs })));
+  const { journal } = cluster.node(3);
+  const read = journal.read.bind(journal);
+  const clean = spyOn(journal.cleaner, "clean").mockImplementation(fail);
+  spyOn(journal, "read").mockImplementation((request) =>
+    "offset" in request.from && request.from.offset > 0
+      ? fail()
+      : read({ ...request, maxBytes: 1 }),
+  );
+  for (const [key, value] of [["a", "deleted"], ["a"], ["b", "kept"]]) {
+    const record = { key: Buffer.from(key), value: value ? Buffer.from(value) : null };
+    const records = [{ ...record, headers: [], timestamp: 1_700_000_000_000 }];
+    const bytes = new Uint8Array(batchBytes(records));
+    buildBatch(bytes, records, {});
+    const appends = [{ topic: "t", partition: 0, batch: privateSlice(bytes) }];
+    const request = { acks: "all", timeoutMs: 30_000, appends, trusted: false } as const;
+    must((await cluster.until(broker.records.produce(request)))[0]);
+  }
+  await cluster.world.run(20_000);
+  expect(await cluster.until(cluster.read(1, "t"))).toEqual(["kept"]);
+  return { cluster, clean };
+}
+
+test.each(["leader", "local"] as const)(
+  "a follower that fails a read of a compacted partition brings no deleted key back (%p)",
+  async (consistency) => {
+    const { cluster } = await uncompactedFollower();
+    expect(await cluster.until(cluster.read(3, "t", { consistency }))).toBe("storage_failed");
+  },
+);
+
+test("a node warns of a compaction that its disk fails, until a pass succeeds", async () => {
+  const { cluster, clean } = await uncompactedFollower();
+  const warnings = () => cluster.broker(3).warnings().join();
+  expect(warnings()).toContain("the last compaction of 1 partitions failed");
+  clean.mockRestore();
+  await cluster.eventually("a pass", () => warnings() === "", 60_000);
 });
