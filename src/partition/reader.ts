@@ -200,7 +200,11 @@ export class Reader {
       return { ...at, index, prevTerm: replica.confirmedTerm };
     }
     const bounds = { endIndex: logIndex(replica.commitIndex + 1), maxBytes: 1, dataOnly: false };
-    const read = await journal.read({ replica: replica.number, from: at, ...bounds });
+    const reading = journal.read({ replica: replica.number, from: at, ...bounds });
+    const read = await Promise.resolve(reading).catch((thrown: unknown) => {
+      this.#reported(thrown);
+      throw thrown;
+    });
     const [entry] = read.entries;
     // Other replicas may still have single entries where this one has a cleaned run: none of them may go.
     const index = logIndex(Math.max(entry.firstIndex ?? entry.index, replica.logStart.index));

@@ -106,6 +106,17 @@ test.each(["fetch", "search"])("a leader whose disk fails each %s hands over", a
   expect(cluster.leaderOf("t")).not.toBe(leader);
 });
 
+test("a leader whose disk fails the read for a deletion hands over", async () => {
+  const { cluster, leader, failReads } = await threeNodes();
+  using _ = failReads(leader);
+  const deleted: boolean[] = [];
+  for (let seconds = 0; seconds < 20; seconds += 4) {
+    deleted.push((await cluster.until(leader.broker.records.deleteRecords("t", 0, 1))).ok);
+    await cluster.world.run(4_000);
+  }
+  expect(deleted).toEqual([false, false, false, false, true]);
+});
+
 test("a leader stays whose reads fail for a moment, long after the last time", async () => {
   const { cluster, leader, failReads } = await threeNodes();
   using _ = failReads(leader);
