@@ -1,7 +1,7 @@
 // rivulet subscriptions: put, list, describe, attempts, test, pause, resume, rotate, delete.
 
 import { plural } from "../plural.ts";
-import { Client, segment, type Ask } from "./client.ts";
+import { Client, everyRefusal, segment, type Ask } from "./client.ts";
 import type { Invocation, Run } from "./commands.ts";
 import { escapeControls, tableLines } from "./format.ts";
 import { print, tell } from "./outcome.ts";
@@ -45,7 +45,7 @@ export const put: Run = async (call) => {
     fields: options.pushFields,
   };
   const body = JSON.stringify(settings, (_, value: unknown) => value ?? undefined);
-  const before = await ask<object>(call, "", { accept: [403, 404] });
+  const before = await ask<Partial<Subscription> | null>(call, "", { accept: everyRefusal });
   const made = await ask<Subscription>(call, "", { method: "PUT", body });
   if (made.secret === undefined)
     return await tell(call, made, [`Changed ${name}`, ...differences(before, made)].join("\n"));
@@ -58,13 +58,17 @@ export const put: Run = async (call) => {
 };
 
 /** A line each: an option that is left out goes back to its default, which people do not expect. */
-function differences(before: object, after: object): readonly string[] {
-  const was = new Map(Object.entries(before).map(([name, value]) => [name, JSON.stringify(value)]));
-  return Object.entries(after).flatMap(([name, value]) => {
-    const is = JSON.stringify(value);
-    return (was.get(name) ?? is) === is ? [] : `  ${name} was ${was.get(name)}, is ${is}`;
+function differences(before: Partial<Subscription> | null, after: object): readonly string[] {
+  if (before?.topics === undefined) return [];
+  const { status: _, ...settings } = before;
+  return Object.keys({ ...settings, ...after }).flatMap((name) => {
+    const [was, is] = [settingIn(settings, name), settingIn(after, name)];
+    return was === is ? [] : `  ${name} was ${was}, is ${is}`;
   });
 }
+
+const settingIn = (of: object, name: string): string =>
+  name in of ? JSON.stringify(of[name as keyof typeof of]) : "not set";
 
 export const list: Run = async (call) => {
   const { options, terminal } = call;

@@ -324,6 +324,9 @@ test("the commands make, show and delete one", async () => {
   const again = async () => (await run(`put cli cli ${receiver.url} --linger 1ms`)).err;
   expect(await again()).toBe('Changed cli\n  ordered was "key", is "none"');
   expect(await again()).toBe("Changed cli");
+  const narrowed = await run(`put cli cli ${receiver.url} --linger 1ms --fields id`);
+  expect(narrowed.err).toBe('Changed cli\n  fields was not set, is "id"');
+  expect(await again()).toBe('Changed cli\n  fields was "id", is not set');
   for (const verb of ["test", "pause", "resume", "rotate", "delete"])
     expect(await run(`${verb} cli`)).toMatchObject({ code: 0 });
   expect((await run("describe cli")).err).toContain("subscription_not_found");
