@@ -1,7 +1,7 @@
 // rivulet users: add, list, remove.
 
 import { text } from "node:stream/consumers";
-import { Client, segment } from "./client.ts";
+import { Client, segment, type Ask } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { print, tell } from "./outcome.ts";
 import { warnOfUnheard } from "./unheard.ts";
@@ -16,7 +16,8 @@ export async function addUser({ options, positionals, terminal }: Invocation): P
   const given = options.passwordStdin ? await text(terminal.input()) : undefined;
   const body = { name, password: given?.replace(/\r?\n$/, "") };
   const client = new Client(options);
-  const wasThere = (await usersAt(client)).some((user) => user.name === name);
+  // Who may set passwords need not be allowed to list the users.
+  const wasThere = (await usersAt(client, { accept: [403] })).some((user) => user.name === name);
   const { json } = await client.ask("/v1/users", { method: "POST", body });
   const { password } = json as { readonly password?: string };
   if (options.json) await terminal.out(`${JSON.stringify(json)}\n`);
@@ -51,8 +52,10 @@ export async function removeUser({ options, positionals, terminal }: Invocation)
   return 0;
 }
 
-const usersAt = async (client: Client): Promise<readonly User[]> =>
-  ((await client.ask("/v1/users")).json as { readonly items: readonly User[] }).items;
+async function usersAt(client: Client, how?: Ask): Promise<readonly User[]> {
+  const { status, json } = await client.ask("/v1/users", how);
+  return status === 200 ? (json as { readonly items: readonly User[] }).items : [];
+}
 
 /** People also type the principal, as ACLs show it. */
 export const userNameOf = (typed: string): string => typed.replace(/^User:/, "");

@@ -282,6 +282,14 @@ test("renewals of one delegation token that meet all succeed", async () => {
 const run = (line: string, input = "") =>
   runLine(line, { input, env: { RIVULET_URL: node.url, RIVULET_TOKEN: node.admin } });
 
+test("rivulet users add needs no right to list the users", async () => {
+  await node.allow("provisioner", "alter", "cluster", "kafka-cluster");
+  expect((await run("acl add provisioner --deny describe --cluster")).code).toBe(0);
+  const env = { RIVULET_URL: node.url, RIVULET_TOKEN: await node.keyOf("provisioner") };
+  expect((await runLine("users list", { env })).code).not.toBe(0);
+  expect(await runLine("users add fred", { env })).toMatchObject({ code: 0 });
+});
+
 test("rivulet users adds, lists and removes", async () => {
   const made = (await run("users add carl")).out.trim();
   expect((await run("users add dora --password-stdin", `${password}\n`)).out).toBe("");
