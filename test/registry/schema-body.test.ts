@@ -165,20 +165,24 @@ test("DELETE TOPIC spares the subject of which TOPIC-value is an alias", async (
   expect(answer).toContain("The subject paid-value was not deleted: it is an alias of shared");
 }, 60_000);
 
-test("DELETE TOPIC spares a subject by which another topic is written", async () => {
-  await using broker = await startBroker();
-  const { rows, post } = sqlAt(broker.url);
-  await rows(
-    "CREATE STREAM paid (k STRING KEY, f BIGINT) WITH (kafka_topic='paid', format='AVRO', partitions=1)",
-  );
-  const client = connect(broker.url);
-  await client.admin.createTopic("sent", { configs: { "value.schema.subject": "paid-value" } });
-  const answer = await (await post({ sql: "DROP STREAM paid DELETE TOPIC" })).text();
-  await client.send("sent", { value: { F: 0 } });
-  const ask = registryAt(`${broker.url}/compat/registry`);
-  expect((await ask("GET /subjects")).text).toBe('["paid-value"]');
-  expect(answer).toContain("The subject paid-value was not deleted: the topic sent names it");
-}, 60_000);
+test.each(["paid-value", ":.:paid-value"])(
+  "DELETE TOPIC spares %s, by which another topic is written",
+  async (subject) => {
+    await using broker = await startBroker();
+    const { rows, post } = sqlAt(broker.url);
+    await rows(
+      "CREATE STREAM paid (k STRING KEY, f BIGINT) WITH (kafka_topic='paid', format='AVRO', partitions=1)",
+    );
+    const client = connect(broker.url);
+    await client.admin.createTopic("sent", { configs: { "value.schema.subject": subject } });
+    const answer = await (await post({ sql: "DROP STREAM paid DELETE TOPIC" })).text();
+    await client.send("sent", { value: { F: 0 } });
+    const ask = registryAt(`${broker.url}/compat/registry`);
+    expect((await ask("GET /subjects")).text).toBe('["paid-value"]');
+    expect(answer).toContain("The subject paid-value was not deleted: the topic sent names it");
+  },
+  60_000,
+);
 
 test.each(["RecordNameStrategy", "TopicRecordNameStrategy"])(
   "a sink with %s is not misled by its topic's subject in another context",

@@ -11,6 +11,7 @@ import { findTopics } from "../../jobs/derived-topics.ts";
 import type { TaskContext } from "../../jobs/task.ts";
 import { plural } from "../../plural.ts";
 import { subjectPath } from "../../records/schema-id.ts";
+import { qualify } from "../../registry/subject-names.ts";
 import { registryOf } from "../../streams/runtime/registry-calls.ts";
 import {
   changed,
@@ -183,8 +184,8 @@ class Runner {
     await client.admin.deleteTopic(topic, { signal }).catch(unless("unknown_topic_or_partition"));
     const users = new Map<string, string>();
     for await (const { name, configs } of client.admin.listTopics({ signal }))
-      if (name !== topic)
-        users.set(configs["key.schema.subject"], name).set(configs["value.schema.subject"], name);
+      for (const subject of [configs["key.schema.subject"], configs["value.schema.subject"]])
+        if (subject && name !== topic) users.set(qualify(subject), name);
     const sentences: string[] = [];
     for (const subject of [subjectOf(topic, "KEY"), subjectOf(topic, "VALUE")]) {
       const why = users.has(subject)
