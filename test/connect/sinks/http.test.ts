@@ -133,6 +133,17 @@ test.each(["${orderId}", "${address.city}"])(
   },
 );
 
+test("the source refuses in its parameters what it refuses in its URL", async () => {
+  const settings = {
+    url: "https://shop.localhost/orders",
+    topic: "orders",
+    "http.request.parameters": "of=${entityName}&from=${offset}&since=${lastId}",
+  };
+  expect(await failureOf(readSource(httpSource, settings, { count: 0 }))).toContain(
+    "has ${lastId}",
+  );
+});
+
 test("an OAuth token is fetched once, and again when it is refused", async () => {
   let tokens = 0;
   await using server = serve(({ url, headers }, body) => {

@@ -68,10 +68,13 @@ export function endpointErrors(config: Settings): ConfigErrors {
 /** For a setting's `check`: a URL whose placeholders are among `known`, and cannot choose the host. */
 export function templateFault(template: string, known: readonly string[]): string | null {
   if (/^[^/]*\/\/[^/?]*\$\{/.test(template)) return "must not have a ${...} in its host";
+  return placeholderFault(template, known) ?? urlFault(template);
+}
+
+/** One that is not among `known` would be sent as it stands. */
+export function placeholderFault(template: string, known: readonly string[]): string | null {
   const other = template.match(/\$\{[\w.-]+\}/g)?.find((one) => !known.includes(one));
-  return other === undefined
-    ? urlFault(template)
-    : `has ${other}, and only ${known.join(" and ")} are filled in`;
+  return other === undefined ? null : `has ${other}, and only ${known.join(" and ")} are filled in`;
 }
 
 export const filled = (template: string, values: Readonly<Record<string, string>>): string =>

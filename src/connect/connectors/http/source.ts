@@ -14,7 +14,14 @@ import { defineSource, pause, type SourceBatch, type SourceContext } from "../..
 import { isOk, toldBy } from "../../remote.ts";
 import { inBatches } from "../../batches.ts";
 import { checkBasis } from "../offset-basis.ts";
-import { Endpoint, endpointErrors, endpointSettings, filled, templateFault } from "./endpoint.ts";
+import {
+  Endpoint,
+  endpointErrors,
+  endpointSettings,
+  filled,
+  placeholderFault,
+  templateFault,
+} from "./endpoint.ts";
 import { Paging, type Page, type Place } from "./paging.ts";
 
 const pointer = (doc: string) =>
@@ -23,10 +30,12 @@ const pointer = (doc: string) =>
     check: (given) => (given.startsWith("/") ? null : "must be a JSON Pointer, such as /data"),
   });
 
+const placeholders = ["${offset}", "${entityName}"];
+
 const settings = {
   url: text({
     required: true,
-    check: (url) => templateFault(url, ["${offset}", "${entityName}"]),
+    check: (url) => templateFault(url, placeholders),
     doc: "What to ask; ${offset} and ${entityName} are filled in.",
   }),
   "topic.name.pattern": text({
@@ -37,6 +46,7 @@ const settings = {
   "entity.names": list({ doc: "Each is asked for by itself, with an offset of its own." }),
   "http.request.method": oneOf(["GET", "POST"], { default: "GET", doc: "Of each request." }),
   "http.request.parameters": text({
+    check: (query) => placeholderFault(query, placeholders),
     doc: "Added to the URL's query, such as since=${offset}&limit=100.",
   }),
   "http.request.body": text({ doc: "JSON, for POST; filled in as the URL is." }),
