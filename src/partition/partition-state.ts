@@ -160,6 +160,7 @@ export class PartitionState {
    *  open transaction is in doubt, until its own marker comes: else it would end as its producer's next one does. */
   passOver(nextOffset: number): void {
     this.#missedEnd = nextOffset;
+    this.#aborted.mayLackBefore(this.#beganAt);
     for (const [producerId, firstOffset] of this.producers.open)
       this.#endAtLoss({ producerId, firstOffset, type: "abort", isInDoubt: true }, nextOffset);
   }

@@ -48,3 +48,10 @@ test.each(histories)("a state has missed %s, wherever it was saved", (_, complet
     expect([saved, second.aborted.completeFrom]).toEqual([saved, completeFrom]);
   }
 });
+
+test("a state that began behind a cleaned batch knows no abort of it, if its marker may be among damaged records", () => {
+  const state = new PartitionState();
+  state.apply(emptyEntry(placeOf(3, 0)));
+  state.passOver(5);
+  expect(state.aborted.completeFrom).toBe(3);
+});
