@@ -11,7 +11,8 @@ import type { Quarantine } from "../cluster/quarantine.ts";
 import type { Survivor } from "../cluster/recovery.ts";
 import { regionOf } from "../cluster/regions.ts";
 import { isCopy } from "../cluster/topic-owner.ts";
-import { replicasOf } from "../cluster/topic-state.ts";
+import { settingsOf, type ConfigValues } from "../cluster/topic-settings.ts";
+import { replicasOf, type TopicState } from "../cluster/topic-state.ts";
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import type { InitialMembers, Provenance } from "../consensus/replica.ts";
 
@@ -91,21 +92,25 @@ export class Assignments {
 
   /** Name of the log's topic; "" where it is not there (any more). */
   topicOf(logId: string): string {
-    const place = placeOf(logId);
-    return (place === null ? null : this.#metadata.state.topicById(place.topicId))?.name ?? "";
+    return this.#topicStateOf(logId)?.name ?? "";
   }
 
   /** Of the log's topic (topic-owner.ts). */
   provenanceOf(logId: string): Provenance | undefined {
-    const topic = this.#metadata.state.topicById(placeOf(logId)?.topicId ?? "");
+    const topic = this.#topicStateOf(logId);
     if (!topic?.owner) return undefined;
     return { isCopy: isCopy(topic), termBase: topic.owner.termBase ?? 0 };
   }
 
   /** Its topic may have records before the local start, which only a replica's state tells. */
   isTiered(logId: string): boolean {
-    const topic = this.#metadata.state.topicById(placeOf(logId)?.topicId ?? "");
+    const topic = this.#topicStateOf(logId);
     return topic?.configs["remote.storage.enable"] === "true";
+  }
+
+  isCompacted(logId: string, defaults: ConfigValues): boolean {
+    const topic = this.#topicStateOf(logId);
+    return topic !== null && settingsOf(topic.configs, defaults).compaction !== null;
   }
 
   /** For a person: "orders-0"; the log's id where the topic is not there (any more). */
@@ -140,6 +145,10 @@ export class Assignments {
   /** Without its zone; "" when it told none. */
   regionOf(nodeId: number): string {
     return regionOf(this.#metadata.state.nodes.get(nodeId)?.region ?? null) ?? "";
+  }
+
+  #topicStateOf(logId: string): TopicState | null {
+    return this.#metadata.state.topicById(placeOf(logId)?.topicId ?? "");
   }
 }
 

@@ -46,7 +46,7 @@ export interface PartitionLogsParts extends RegionsParts {
   readonly departures: Departures | null;
   readonly trips: TripTimes;
   readonly clock: LogParts["clock"];
-  readonly settings: Pick<BrokerSettings, "secondVoter">;
+  readonly settings: Pick<BrokerSettings, "secondVoter" | "topicDefaults">;
   /** What the records of a topic's partition mean to this node; undefined: nothing. */
   readonly recordMachine: (
     topic: string,
@@ -413,6 +413,7 @@ export class PartitionLogs {
       records,
       provenance: assignments.provenanceOf(logId),
       place: { topic: assignments.topicOf(logId), partition: placeOf(logId)?.partition ?? 0 },
+      isCompacted: () => assignments.isCompacted(logId, this.#parts.settings.topicDefaults),
     });
     // The start has not loaded one that was in quarantine then (tiering.ts).
     if (assignments.isTiered(logId) && partition.replica.logStart.offset > 0)

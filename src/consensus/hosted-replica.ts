@@ -357,9 +357,9 @@ export class HostedReplica implements Replica, LivenessListener {
     this.#stepAside(this.#findDamage());
   }
 
-  readFailed(detail: string): void {
+  readFailed(detail: string, { mayHandOver }: { readonly mayHandOver: boolean }): void {
     this.#context.onReadFailed?.(this.logId, detail);
-    if (this.#takesPart) this.#elections.readFailed();
+    if (mayHandOver && this.#takesPart) this.#elections.readFailed();
   }
 
   /** While it is damaged: with no leader to replace it, it fetches what it lacks, and may then lead like any other. */

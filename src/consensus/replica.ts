@@ -221,8 +221,8 @@ export interface Replica {
   leader(timeoutMs: number): Promise<number>;
   /** The journal may have noted damage: `damaged` follows it. */
   lookForDamage(): void;
-  /** The disk has failed a client's read (storage_failed): that is told, and a leader whose reads go on failing hands over. */
-  readFailed(detail: string): void;
+  /** The disk has failed a client's read (storage_failed): that is told, and a leader whose reads go on failing may hand over. */
+  readFailed(detail: string, then: { readonly mayHandOver: boolean }): void;
   /** Once it resolves with ok, everything that was committed anywhere before the call is applied here (ReadIndex).
    *  Refuses: request_timed_out, and like lead(). */
   readBarrier(timeoutMs: number): Promise<Done>;

@@ -69,6 +69,8 @@ export interface PartitionOptions {
   readonly logId: string;
   /** Its topic's name and its number, for messages. */
   readonly place?: CommittedReaderParts["place"];
+  /** By its topic's configs as they are now; left out: it is not. */
+  readonly isCompacted?: () => boolean;
   /** replica.lag.time.max.ms; its default when left out. */
   readonly lagMsMax?: number;
   /** What its records mean, where the node itself wants to know; left out: nothing but records. */
@@ -147,10 +149,10 @@ export class Partition {
     this.#machine = machine;
     this.replica = replica;
     const { state } = machine;
-    const { host, place, room } = options;
+    const { host, place, room, isCompacted } = options;
     this.#appender = new Appender({ replica, slabs, state, lagMsMax, room, levels: host.levels });
     const logEnd = () => this.#logEnd();
-    const reader = new Reader({ replica, journal, logEnd, state, large, tier, place });
+    const reader = new Reader({ replica, journal, logEnd, state, large, tier, place, isCompacted });
     this.#reader = reader;
     this.#committed = new CommittedReader({ replica, reader, state, place });
     machine.attach(this, this.#appender);

@@ -34,7 +34,10 @@ export interface PartitionsOptions {
   readonly onAbortedAtLoss?: OnAbortedAtLoss;
 }
 
-export interface OpenOptions extends Pick<PartitionOptions, "records" | "provenance" | "place"> {
+export interface OpenOptions extends Pick<
+  PartitionOptions,
+  "records" | "provenance" | "place" | "isCompacted"
+> {
   readonly initialMembers: InitialMembers;
 }
 

@@ -55,6 +55,7 @@ export interface ReaderParts {
   readonly replica: Replica;
   /** As a person names it. */
   readonly place?: { readonly topic: string; readonly partition: number } | undefined;
+  readonly isCompacted?: (() => boolean) | undefined;
   readonly journal: Journal;
   /** Log end, in-flight appends included. */
   readonly logEnd: () => number;
@@ -131,9 +132,12 @@ export class Reader {
     return { ...refusal, detail };
   }
 
+  /** What cannot be read is not compacted either: a reader who went on at a successor might miss tombstones. */
   #reported(thrown: unknown): Refusal {
+    const { replica, isCompacted } = this.#parts;
     const refusal = refusalOf(thrown);
-    if (refusal.code === "storage_failed") this.#parts.replica.readFailed(refusal.detail);
+    if (refusal.code === "storage_failed")
+      replica.readFailed(refusal.detail, { mayHandOver: isCompacted?.() !== true });
     return refusal;
   }
 

@@ -144,8 +144,8 @@ test("where no replica can be read, writes go on between few handovers", async (
 
 const fail = () => Promise.reject(storageFault("read", new Error("EIO")));
 
-/** A follower gives a deleted key's value, but fails the reads behind it and so its compaction. The others have dropped the tombstone. */
-async function uncompactedFollower() {
+/** One replica gives a deleted key's value, but fails the reads behind it and so its compaction. The others have dropped the tombstone. */
+async function uncompacted(nodeId: number) {
   const cluster = await BrokerCluster.of(3, { settings: { "log.cleaner.backoff.ms": "500" } });
   const broker = cluster.broker(1);
   const configs = {
@@ -154,7 +154,7 @@ async function uncompactedFollower() {
     "delete.retention.ms": "1000",
   };
   must(await cluster.until(broker.topics.create({ name: "t", replicas: [[1, 2, 3]], configs })));
-  const { journal } = cluster.node(3);
+  const { journal } = cluster.node(nodeId);
   const read = journal.read.bind(journal);
   const clean = spyOn(journal.cleaner, "clean").mockImplementation(fail);
   spyOn(journal, "read").mockImplementation((request) =>
@@ -172,20 +172,29 @@ async function uncompactedFollower() {
     must((await cluster.until(broker.records.produce(request)))[0]);
   }
   await cluster.world.run(20_000);
-  expect(await cluster.until(cluster.read(1, "t"))).toEqual(["kept"]);
+  expect(await cluster.until(cluster.read(2, "t", { consistency: "local" }))).toEqual(["kept"]);
   return { cluster, clean };
 }
 
 test.each(["leader", "local"] as const)(
   "a follower that fails a read of a compacted partition brings no deleted key back (%p)",
   async (consistency) => {
-    const { cluster } = await uncompactedFollower();
+    const { cluster } = await uncompacted(3);
     expect(await cluster.until(cluster.read(3, "t", { consistency }))).toBe("storage_failed");
   },
 );
 
+test("a leader that fails reads of a compacted partition stays, so that no deleted key comes back", async () => {
+  const { cluster } = await uncompacted(1);
+  for (let seconds = 0; seconds < 30; seconds += 2) {
+    expect(await cluster.until(cluster.read(1, "t"))).toBe("storage_failed");
+    await cluster.world.run(2_000);
+    expect(cluster.leaderOf("t")?.nodeId).toBe(1);
+  }
+});
+
 test("a node warns of a compaction that its disk fails, until a pass succeeds", async () => {
-  const { cluster, clean } = await uncompactedFollower();
+  const { cluster, clean } = await uncompacted(3);
   const warnings = () => cluster.broker(3).warnings().join();
   expect(warnings()).toContain("the last compaction of 1 partitions failed");
   clean.mockRestore();

@@ -359,7 +359,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "a leader that fails its clients' reads stays in office",
     file: "src/consensus/hosted-replica.ts",
-    find: "if (this.#takesPart) this.#elections.readFailed();",
+    find: "if (mayHandOver && this.#takesPart) this.#elections.readFailed();",
     replace: "",
     test: "test/broker/failed-reads.test.ts",
   },
