@@ -97,10 +97,15 @@ export class FormatVerbs {
 
   /** The inline tags of `earlier`, for the records and fields that `source` still has. */
   inheritedTags(source: SchemaSource, earlier: SchemaSource): TagEdit[] {
-    const paths = new Set(this.#entitiesOf(source).map(({ entityPath }) => entityPath));
-    return this.findTags(earlier, ["*"])
-      .filter(({ entityPath }) => paths.has(entityPath))
-      .map(({ tags, ...entity }) => ({ ...entity, add: tags, remove: [] }));
+    const entities = this.#entitiesOf(source);
+    const byPath = new Map(entities.map((one) => [one.entityPath, one]));
+    const byIdentity = new Map(entities.map((one) => [one.identity, one]));
+    return this.findTags(earlier, ["*"]).flatMap(({ entityType, entityPath, identity, tags }) => {
+      const same = byPath.get(entityPath);
+      const hasMoved = identity !== undefined && identity !== same?.identity;
+      const heir = hasMoved ? (byIdentity.get(identity) ?? same) : same;
+      return heir ? [{ entityType, entityPath: heir.entityPath, add: tags, remove: [] }] : [];
+    });
   }
 
   /** Both are of one type. */
@@ -113,7 +118,10 @@ export class FormatVerbs {
   #entitiesOf(source: SchemaSource): TaggedEntity[] {
     return this.#with(source, (format, model) => {
       const entities = [...format.entities(model)];
-      if (entities.reduce((chars, one) => chars + one.entityPath.length, 0) > pathCharsMax)
+      const lengths = entities.map((one) =>
+        Math.max(one.entityPath.length, one.identity?.length ?? 0),
+      );
+      if (lengths.reduce((sum, chars) => sum + chars, 0) > pathCharsMax)
         throw new InvalidSchema("the paths of its fields are too long for tags");
       return entities;
     });

@@ -217,6 +217,57 @@ test.each([
   },
 );
 
+const [plain, secret] = [{ type: "string" }, { type: "string", "confluent:tags": ["PII"] }];
+const person = (ssn: object, title?: string) => ({ title, type: "object", properties: { ssn } });
+const withPart = (part: object) => ({
+  schemaType: "JSON",
+  schema: JSON.stringify({ properties: { part } }),
+});
+const [none, firm] = [{ type: "null" }, person(plain, "Firm")];
+
+test.each<[string, object, (ssn: object) => object]>([
+  ["becomes nullable", person(secret), (ssn) => ({ anyOf: [person(ssn), none] })],
+  ["is no longer nullable", { oneOf: [none, person(secret)] }, (ssn) => person(ssn)],
+  [
+    "changes places with null",
+    { oneOf: [person(secret), none] },
+    (ssn) => ({ oneOf: [none, person(ssn)] }),
+  ],
+  [
+    "gets an alternative in front",
+    { oneOf: [person(secret, "Person"), plain] },
+    (ssn) => ({ oneOf: [firm, person(ssn, "Person"), plain] }),
+  ],
+  [
+    "gets another title",
+    { oneOf: [firm, person(secret, "Person")] },
+    (ssn) => ({ oneOf: [firm, person(ssn, "Human")] }),
+  ],
+  [
+    "gets its first title",
+    { oneOf: [person(secret), person(plain)] },
+    (ssn) => ({ oneOf: [person(ssn, "Person"), person(plain)] }),
+  ],
+  [
+    "differs from its neighbour only by its place",
+    { oneOf: [person(plain), person(secret)] },
+    (ssn) => ({ oneOf: [person(plain), person(ssn), person(plain)] }),
+  ],
+  [
+    "has dots in its names",
+    { properties: { a: plain, "a.b": person(secret) }, $defs: { "shop.Person": person(secret) } },
+    (ssn) => ({
+      properties: { a: plain, "a.b": person(ssn), c: plain },
+      $defs: { "shop.Person": person(ssn) },
+    }),
+  ],
+])("JSON: tags stay with a part that %s", async (_, earlier, later) => {
+  await ask("PUT /config/a", { compatibility: "NONE" });
+  await ask(toA, withPart(earlier));
+  const { json } = await ask(toA, { ...withPart(later(plain)), propagateSchemaTags: true });
+  expect(json).toMatchObject({ version: 2, schema: withPart(later(secret)).schema });
+});
+
 test("a caller that accepts only plain JSON gets that type", async () => {
   const { headers } = await registryAt(node.registry, { accept: "application/json" })(
     "GET /subjects",

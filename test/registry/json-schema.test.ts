@@ -46,6 +46,23 @@ describe("the text of a JSON Schema", () => {
     );
   });
 
+  test("refuses tags at a path of very many steps at once", () => {
+    const entityPath = `${"conditional.".repeat(50_000)}object`;
+    const edit = { entityType: "sr_record", entityPath, add: ["PII"], remove: [] } as const;
+    expect(() => jsonSchema.tagged(jsonOf(string), [edit])).toThrow("Cannot tag");
+  });
+
+  test.each(["object.$defs.a.B.object.c", "$defs.a.B.object.c"])(
+    "takes tags at %s",
+    (entityPath) => {
+      const json = (c: object) => open({}, { $defs: { a: string, "a.B": open({ c }) } });
+      const edit = { entityType: "sr_field", entityPath, add: ["PII"], remove: [] } as const;
+      expect(JSON.parse(jsonSchema.tagged(jsonOf(json(string)), [edit]))).toEqual(
+        json({ ...string, "confluent:tags": ["PII"] }),
+      );
+    },
+  );
+
   test.each<[string, unknown]>([
     ["is not JSON", "{"],
     ["#/not/pattern must be a regular expression", { not: { pattern: "[a" } }],

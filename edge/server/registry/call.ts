@@ -153,7 +153,10 @@ export class RegistryCall {
     const tagged = await this.formats.call("findTags", sourceOf(state, found), wanted);
     return {
       ...json,
-      schemaTags: tagged.map(({ tags, ...schemaEntity }) => ({ schemaEntity, tags })),
+      schemaTags: tagged.map(({ entityType, entityPath, tags }) => ({
+        schemaEntity: { entityType, entityPath },
+        tags,
+      })),
     };
   }
 }

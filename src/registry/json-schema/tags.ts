@@ -5,6 +5,8 @@ import { InvalidSchema, tagsIn, type TagEdit, type TaggedEntity } from "../forma
 import { member } from "./documents.ts";
 
 const keyword = "confluent:tags";
+/** Twice what the deepest schema needs. Trying names with dots costs the square. */
+const stepsMax = 1024;
 /** The steps of a path that take a name or an index, and the keywords that they stand for. */
 const containers = new Map([
   ["object", "properties"],
@@ -24,14 +26,43 @@ const wrappers = new Map([
 ]);
 
 /** A property counts as a field, every other subschema as a record. */
-export function* entitiesIn(json: unknown, prefix = "", isField = false): Iterable<TaggedEntity> {
+export function* entitiesIn(
+  json: unknown,
+  { path, place, isField } = { path: "", place: "", isField: false },
+): Iterable<TaggedEntity> {
   if (!isJsonObject(json)) return;
-  const entityPath = isField ? prefix.slice(0, -1) : `${prefix}object`;
-  yield { entityType: isField ? "sr_field" : "sr_record", entityPath, tags: tagsIn(json) };
-  for (const [step, name] of wrappers) yield* entitiesIn(json[name], `${prefix}${step}.`);
-  for (const [step, container] of containers)
-    for (const [name, child] of Object.entries(json[container] ?? {}))
-      yield* entitiesIn(child, `${prefix}${step}.${name}.`, step === "object");
+  const entityPath = isField ? path.slice(0, -1) : `${path}object`;
+  const entityType = isField ? "sr_field" : "sr_record";
+  yield { entityType, entityPath, identity: `${entityType} ${place}`, tags: tagsIn(json) };
+  const below = (step: string, placeStep = step) => ({
+    path: path + step,
+    place: place + placeStep,
+    isField: step.startsWith("object."),
+  });
+  for (const [step, name] of wrappers) yield* entitiesIn(json[name], below(`${step}.`));
+  for (const [step, container] of containers) {
+    const children = json[container] ?? {};
+    const labels = Array.isArray(children) ? labelsOf(children) : [];
+    for (const [at, [name, child]] of Object.entries(children).entries())
+      yield* entitiesIn(child, below(`${step}.${name}.`, labels[at]));
+  }
+}
+
+/** What tells alternatives apart when they move: title and type, then order. The only one beside null needs nothing. */
+function labelsOf(alternatives: readonly unknown[]): string[] {
+  const isAlone = alternatives.filter((one) => !isNull(one)).length === 1;
+  const counts = new Map<string, number>();
+  return alternatives.map((one) => {
+    if (isAlone && !isNull(one)) return "";
+    const type = member(one, "properties") === undefined ? member(one, "type") : "object";
+    // One with a title counts among its type too: getting a title must not move its neighbours.
+    const [byType, byTitle] = [[type], [type, member(one, "title")]].map((parts) => {
+      const label = JSON.stringify(parts);
+      counts.set(label, (counts.get(label) ?? 0) + 1);
+      return `${label}${counts.get(label)}.`;
+    });
+    return member(one, "title") === undefined ? byType : byTitle;
+  });
 }
 
 /**
@@ -39,7 +70,8 @@ export function* entitiesIn(json: unknown, prefix = "", isField = false): Iterab
  * `oneof.1.object.id` leads into an alternative. Throws `InvalidSchema` if it leads nowhere.
  */
 export function editTags(json: unknown, { entityPath, add, remove }: TagEdit): void {
-  const holder = find(json, entityPath.replace(/^\./, "").split("."));
+  const steps = entityPath.replace(/^\./, "").split(".");
+  const holder = steps.length > stepsMax ? undefined : find(json, steps);
   if (!isJsonObject(holder))
     throw new InvalidSchema(
       `Cannot tag ${entityPath}: the schema has nothing there. A path looks like object.address.object.city`,
@@ -49,15 +81,28 @@ export function editTags(json: unknown, { entityPath, add, remove }: TagEdit): v
   else delete holder[keyword];
 }
 
-function find(root: unknown, steps: readonly string[]): unknown {
-  let json = root;
-  for (let at = 0; at < steps.length; at += 1) {
-    const step = steps[at];
-    const container = containers.get(step.toLowerCase());
-    if (step === "conditional" || (step === "object" && at === steps.length - 1)) continue;
-    if (container) json = member(member(json, container), steps[(at += 1)]);
-    else if (wrappers.has(step)) json = member(json, wrappers.get(step)!);
-    else return undefined;
-  }
-  return json;
+function find(json: unknown, steps: readonly string[]): unknown {
+  if (!isJsonObject(json)) return undefined;
+  if (steps.length === 0 || (steps.length === 1 && steps[0] === "object")) return json;
+  const [step, ...rest] = steps;
+  if (step === "conditional") return find(json, rest);
+  if (wrappers.has(step)) return find(member(json, wrappers.get(step)!), rest);
+  const container = containers.get(step.toLowerCase());
+  if (container === undefined) return undefined;
+  const found = findAmong(member(json, container), rest);
+  // Confluent writes `object.` before definitions.
+  const leadsOn = step === "object" && ["definitions", "$defs"].includes(rest[0]);
+  return found ?? (leadsOn ? find(json, rest) : undefined);
 }
+
+/** A name may have dots, and so be several steps. The shortest that leads somewhere is meant. */
+function findAmong(children: unknown, steps: readonly string[]): unknown {
+  for (let end = 1; end <= steps.length; end += 1) {
+    const child = member(children, steps.slice(0, end).join("."));
+    const found = child === undefined ? undefined : find(child, steps.slice(end));
+    if (found !== undefined) return found;
+  }
+  return undefined;
+}
+
+const isNull = (one: unknown) => member(one, "type") === "null";
