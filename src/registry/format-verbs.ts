@@ -95,16 +95,28 @@ export class FormatVerbs {
     );
   }
 
-  /** The inline tags of `earlier`, for the records and fields that `source` still has. */
+  /** The inline tags of `earlier`, for the records and fields that `source` still has. Refuses where one with tags
+   *  may have been renamed: rules would no longer mask it. */
   inheritedTags(source: SchemaSource, earlier: SchemaSource): TagEdit[] {
     const entities = this.#entitiesOf(source);
     const byPath = new Map(entities.map((one) => [one.entityPath, one]));
     const byIdentity = new Map(entities.map((one) => [one.identity, one]));
-    return this.findTags(earlier, ["*"]).flatMap(({ entityType, entityPath, identity, tags }) => {
+    const pairs = this.#entitiesOf(earlier).map((former) => {
+      const { entityPath, identity } = former;
       const same = byPath.get(entityPath);
       const hasMoved = identity !== undefined && identity !== same?.identity;
-      const heir = hasMoved ? (byIdentity.get(identity) ?? same) : same;
-      return heir ? [{ entityType, entityPath: heir.entityPath, add: tags, remove: [] }] : [];
+      return { former, heir: hasMoved ? (byIdentity.get(identity) ?? same) : same };
+    });
+    const heirs = new Set(pairs.map(({ heir }) => heir));
+    const added = entities.find((one) => !heirs.has(one) && one.tags.length === 0);
+    return pairs.flatMap(({ former: { entityType, entityPath, tags }, heir }) => {
+      if (tags.length === 0) return [];
+      if (heir) return [{ entityType, entityPath: heir.entityPath, add: tags, remove: [] }];
+      if (added === undefined) return [];
+      throw new Fault(
+        "invalid_request",
+        `Cannot propagate tags: ${entityPath} has tags and is gone, and ${added.entityPath} is new. Write the tags into this version, and leave propagateSchemaTags out`,
+      );
     });
   }
 

@@ -207,11 +207,15 @@ test.each([
       (await ask(`GET /subjects/a/versions/latest?findTags=${tag}`)).json["schemaTags"];
     await ask(toA, { schemaType, schema: withFields[schemaType]("x", "y"), schemaTagsToAdd });
     expect(await found("*")).toEqual(schemaTagsToAdd);
-    await ask(toA, {
-      schemaType,
-      schema: withFields[schemaType]("x", "z"),
-      propagateSchemaTags: true,
+    const propagate = (...names: string[]) =>
+      ask(toA, { schemaType, schema: withFields[schemaType](...names), propagateSchemaTags: true });
+    // It may be y under another name.
+    expect((await propagate("x", "z")).json).toMatchObject({
+      error_code: 42201,
+      message: expect.stringContaining(`${path}.y has tags and is gone, and ${path}.z is new`),
     });
+    await propagate("x");
+    await propagate("x", "z");
     expect(await found("PII")).toEqual(schemaTagsToAdd.slice(0, 1));
     expect(await found("OTHER")).toEqual([]);
   },
