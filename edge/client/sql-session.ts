@@ -18,15 +18,21 @@ export interface SqlSessionOptions {
 export class SqlSession {
   readonly #options: SqlSessionOptions;
   #settings: SqlSettings = { properties: {}, variables: {} };
+  #place = new Place("");
 
   constructor(options: SqlSessionOptions) {
     this.#options = options;
   }
 
+  /** The last script is at a push query that can be resumed, and ends with it: its connection can be given up at no risk. */
+  get canBreakOff(): boolean {
+    return this.#place.canResume && this.#place.isAtEnd;
+  }
+
   /** The lines of these statements, until all are done, one fails or `signal` is aborted. Never throws. A push query that
    *  breaks off is resumed for as long as it takes: no row comes twice, unless a warning says that it begins anew. */
   async *run(sql: string, signal?: AbortSignal): AsyncGenerator<SqlLine> {
-    const place = new Place(sql);
+    const place = (this.#place = new Place(sql));
     for (;;) {
       let problem: SqlProblem | null = null;
       for await (const line of this.#ask(place, signal)) {

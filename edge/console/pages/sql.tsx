@@ -13,6 +13,7 @@ import { counted } from "../format.ts";
 import { Icon } from "../parts/marks.tsx";
 import { pause } from "../polling.ts";
 import { prefix } from "../prefix.ts";
+import { QueryConnection } from "../query-connection.ts";
 
 const rowsMax = 500;
 const paintMs = 100;
@@ -133,7 +134,9 @@ function useStatements() {
   const [problem, setProblem] = useState<string | null>(null);
   const [isRunning, setRunning] = useState(false);
   const running = useRef<AbortController | null>(null);
-  const session = useMemo(() => sessionOf(setProblem), []);
+  const connection = useMemo(() => new QueryConnection(), []);
+  const session = useMemo(() => sessionOf(connection, setProblem), []);
+  useEffect(() => connection.share(() => session.canBreakOff), []);
   const stop = (): void => running.current?.abort();
   useEffect(() => stop, []);
   const run = async (sql: string): Promise<void> => {
@@ -147,6 +150,7 @@ function useStatements() {
     setProblem(null);
     for await (const line of session.run(sql, signal)) {
       setProblem("error" in line ? line.error.detail : null);
+      if ("statement" in line && line.live !== undefined) connection.announce();
       take(all, line);
     }
     clearInterval(painter);
@@ -168,7 +172,7 @@ function take(results: Result[], line: SqlLine): void {
   results.push({ head: line, shown: new ShownRows(rowsMax), outcome: null });
 }
 
-function sessionOf(tell: (problem: string) => void): SqlSession {
+function sessionOf(connection: QueryConnection, tell: (problem: string) => void): SqlSession {
   return new SqlSession({
     post: (request, signal) =>
       fetch(`${prefix}/v1/sql`, {
@@ -179,7 +183,7 @@ function sessionOf(tell: (problem: string) => void): SqlSession {
           ...(!request.cursor && { "idempotency-key": newIdempotencyKey(defaultEnvironment) }),
         },
         body: JSON.stringify(request),
-        signal,
+        signal: connection.open(signal!),
       }),
     pause({ detail }) {
       tell(`${detail}. Trying again.`);
