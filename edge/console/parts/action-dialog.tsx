@@ -66,7 +66,7 @@ export function ActionDialog<T>({
           <Field label={`Type ${confirm} to confirm`} value={typed} set={setTyped} />
         )}
         {problem !== null && (
-          <p class="problem" role="alert">
+          <p class="problem" role="alert" ref={bringIntoSight}>
             {failure(problem)}
           </p>
         )}
@@ -85,6 +85,11 @@ export function ActionDialog<T>({
       </form>
     </Modal>
   );
+}
+
+/** Enter sends a form from any field, and a long form's end is out of sight then. */
+function bringIntoSight(element: Element | null): void {
+  element?.scrollIntoView({ block: "nearest" });
 }
 
 /** A stranger's page can have Enter held down, and then open a form by its link. */

@@ -1,9 +1,9 @@
 // The connector pages.
 
-import { test } from "bun:test";
+import { expect, test } from "bun:test";
 import { startBroker } from "../../../src/testing/index.ts";
 import { plugins } from "../../connect/rest.ts";
-import { visit } from "./visit.ts";
+import { eventually, visit } from "./visit.ts";
 
 test("the form says why it has no fields", async () => {
   await using broker = await startBroker();
@@ -14,6 +14,19 @@ test("the form says why it has no fields", async () => {
   );
   await tab.click("Create");
   await tab.sees("dialog .problem", "Not for you");
+});
+
+test("a refusal comes into sight in a form that is taller than the window", async () => {
+  await using broker = await startBroker();
+  await using tab = await visit(broker, "connectors?do=create");
+  await tab.enter({ name: "shop" });
+  await tab.page.keyboard.press("Enter");
+  await tab.sees("dialog .problem", "database.hostname");
+  await eventually(async () => {
+    const dialog = (await tab.page.locator("dialog").boundingBox())!;
+    const problem = (await tab.page.locator("dialog .problem").boundingBox())!;
+    expect(problem.y + problem.height / 2).toBeLessThan(dialog.y + dialog.height);
+  });
 });
 
 test("a connector is refused, created, fails, is mended, paused and deleted", async () => {
