@@ -40,6 +40,7 @@ export interface CompactorParts {
   readonly freeBytes: () => number;
   readonly onDamage: (log: ReplicaLog, range: DamagedRange) => void;
   readonly onCatalogueFault: ((fault: Fault) => void) | undefined;
+  readonly onTrouble: ((fault: Fault) => void) | undefined;
   readonly onSetAside: ((file: string) => void) | undefined;
   readonly onOutdated: ((detail: string) => void) | undefined;
 }
@@ -220,6 +221,7 @@ export class Compactor {
       this.#trouble = null;
     } catch (error) {
       if (!(error instanceof Fault)) throw error;
+      if (this.#trouble === null && !this.#closed) this.#parts.onTrouble?.(error);
       this.#trouble = error;
       this.#turnedAway ||= this.#waiting.length > 0;
       for (const resolve of this.#waiting.splice(0)) resolve(false);

@@ -59,6 +59,8 @@ export interface OpenJournalOptions extends Partial<JournalSettings> {
   readonly slabs: SlabPool;
   /** The catalogue was found damaged while the journal was open, and is being made again. */
   readonly onCatalogueFault?: (fault: Fault) => void;
+  /** Sealing or merging has begun to fail. It is tried again; writes are refused once the flat files are full. */
+  readonly onTrouble?: (fault: Fault) => void;
   /** A write has failed, and none is made until a restart. Told once. */
   readonly onFailed?: (fault: Fault) => void;
   /** Free space has fallen below its mark, and why clients are refused; null: it is above it again. */
@@ -165,7 +167,13 @@ class OpenJournal implements Journal {
     const busy = () => writer.queue.bytes > settings.flushBytesMax;
     const freeBytes = () => this.#space.freeBytes;
     const parts = { world, settings, table, wal, writer, reading, segments, space, files };
-    const told = { onDamage, onCatalogueFault, onOutdated, onSetAside };
+    const told = {
+      onDamage,
+      onCatalogueFault,
+      onOutdated,
+      onSetAside,
+      onTrouble: options.onTrouble,
+    };
     const compactor = new Compactor({ ...parts, busy, freeBytes, ...told });
     this.#compactor = compactor;
     const seal = (log: ReplicaLog, index: number) => this.#seal(log, index);

@@ -31,6 +31,12 @@ const segmentSetAside =
 export function tellJournalEvents(log: Log) {
   return {
     onCatalogueFault: ({ message }) => log.write("warn", message),
+    onTrouble: ({ message: detail }) =>
+      log.write(
+        "warn",
+        "Sealing has failed and is tried again. If that lasts, writes are refused",
+        { detail },
+      ),
     onFailed: (fault) =>
       log.write("error", "Storage has failed: nothing is written until a restart", { fault }),
     onSpace: (refusal) =>

@@ -100,6 +100,25 @@ test("it is told once that the disk is below its mark, and once that it has room
   expect(told).toEqual(["storage_full", null]);
 });
 
+test("sealing that fails again and again is told once", async () => {
+  const world = new VirtualWorld(1);
+  const store = new SimulatedStore({ random: () => 0.3 });
+  const slabs = createSlabPool();
+  const told: string[] = [];
+  const onTrouble = ({ code }: { code: string }) => void told.push(code);
+  const options = { world, store, slabs, freeBytesMin: 0, fileMsMax: 10_000, onTrouble };
+  const journal = await world.until(openJournal(options));
+  const replica = journal.createReplica({ logId: "topic/0", incarnation: 1 });
+  for (let i = 0; i < 100; i++) store.segments.failNext("write", "storage_failed");
+  for (let index = 1; index <= 5; index++) {
+    const entries = [entryOf(slabs, { index, term: 1, baseOffset: 0, kind: entryKinds.noop })];
+    const commit = logIndex(index);
+    await world.until(journal.enqueue({ replica, entries, hardState: { ...hardState, commit } }));
+    await world.run(11_000);
+  }
+  expect(told).toEqual(["storage_failed"]);
+});
+
 /** The same with one committed entry. */
 async function committed() {
   const made = await voted(0.3);
