@@ -99,14 +99,7 @@ export class FormatVerbs {
    *  may have been renamed: rules would no longer mask it. */
   inheritedTags(source: SchemaSource, earlier: SchemaSource): TagEdit[] {
     const entities = this.#entitiesOf(source);
-    const byPath = new Map(entities.map((one) => [one.entityPath, one]));
-    const byIdentity = new Map(entities.map((one) => [one.identity, one]));
-    const pairs = this.#entitiesOf(earlier).map((former) => {
-      const { entityPath, identity } = former;
-      const same = byPath.get(entityPath);
-      const hasMoved = identity !== undefined && identity !== same?.identity;
-      return { former, heir: hasMoved ? (byIdentity.get(identity) ?? same) : same };
-    });
+    const pairs = heirsAmong(entities, this.#entitiesOf(earlier));
     const heirs = new Set(pairs.map(({ heir }) => heir));
     const added = entities.find((one) => !heirs.has(one) && one.tags.length === 0);
     return pairs.flatMap(({ former: { entityType, entityPath, tags }, heir }) => {
@@ -130,8 +123,8 @@ export class FormatVerbs {
   #entitiesOf(source: SchemaSource): TaggedEntity[] {
     return this.#with(source, (format, model) => {
       const entities = [...format.entities(model)];
-      const lengths = entities.map((one) =>
-        Math.max(one.entityPath.length, one.identity?.length ?? 0),
+      const lengths = entities.map(({ entityPath, identities = [] }) =>
+        Math.max(entityPath.length, ...identities.map(({ length }) => length)),
       );
       if (lengths.reduce((sum, chars) => sum + chars, 0) > pathCharsMax)
         throw new InvalidSchema("the paths of its fields are too long for tags");
@@ -162,4 +155,23 @@ export class FormatVerbs {
     this.#cachedChars += key.length;
     return model;
   }
+}
+
+/** What each of `formers` has become: by an identity, else by its path, unless another has moved there. */
+function heirsAmong(entities: readonly TaggedEntity[], formers: readonly TaggedEntity[]) {
+  const byPath = new Map(entities.map((one) => [one.entityPath, one]));
+  const byIdentity = new Map(
+    entities.flatMap((one) => one.identities?.map((identity) => [identity, one] as const) ?? []),
+  );
+  const found = formers.map(({ entityPath, identities }) => {
+    const identity = identities?.find((one) => byIdentity.has(one));
+    if (identity === undefined) return undefined;
+    const same = byPath.get(entityPath);
+    return same?.identities?.includes(identity) ? same : byIdentity.get(identity);
+  });
+  const taken = new Set(found);
+  return formers.map((former, at) => {
+    const same = byPath.get(former.entityPath);
+    return { former, heir: found[at] ?? (taken.has(same) ? undefined : same) };
+  });
 }

@@ -65,8 +65,8 @@ interface Entity {
 
 export interface TaggedEntity extends Entity {
   readonly tags: readonly string[];
-  /** What finds it in another version, in a format whose paths change when alternatives move. */
-  readonly identity?: string;
+  /** What finds it in another version, in a format whose paths change when alternatives move; the surest first. */
+  readonly identities?: readonly string[];
 }
 
 /** Inline tags to add and to remove. */

@@ -243,6 +243,22 @@ test.each<[string, object, (ssn: object) => object]>([
     (ssn) => ({ oneOf: [firm, person(ssn, "Person"), plain] }),
   ],
   [
+    "was alone beside null, and gets an alternative in front",
+    { oneOf: [person(secret, "Person"), none] },
+    (ssn) => ({ oneOf: [firm, person(ssn, "Person"), none] }),
+  ],
+  [
+    "loses the alternative in front",
+    { oneOf: [firm, person(secret, "Person")] },
+    (ssn) => ({ oneOf: [person(ssn, "Person")] }),
+  ],
+  [
+    "has no title, and loses the alternative in front",
+    { oneOf: [{ type: "array", items: plain }, person(secret), none] },
+    (ssn) => ({ oneOf: [person(ssn), none] }),
+  ],
+  ["is a text, and no longer nullable", { oneOf: [none, secret] }, (ssn) => ssn],
+  [
     "gets another title",
     { oneOf: [firm, person(secret, "Person")] },
     (ssn) => ({ oneOf: [firm, person(ssn, "Human")] }),
@@ -270,6 +286,15 @@ test.each<[string, object, (ssn: object) => object]>([
   await ask(toA, withPart(earlier));
   const { json } = await ask(toA, { ...withPart(later(plain)), propagateSchemaTags: true });
   expect(json).toMatchObject({ version: 2, schema: withPart(later(secret)).schema });
+});
+
+test("JSON: an alternative that takes a tagged one's place is not taken for it", async () => {
+  await ask("PUT /config/a", { compatibility: "NONE" });
+  await ask(toA, withPart({ oneOf: [firm, person(secret, "Person")] }));
+  const later = withPart({ oneOf: [person(plain, "Human"), firm] });
+  expect((await ask(toA, { ...later, propagateSchemaTags: true })).json).toMatchObject({
+    message: expect.stringContaining("oneof.1.object.ssn has tags and is gone"),
+  });
 });
 
 test("a caller that accepts only plain JSON gets that type", async () => {

@@ -25,18 +25,22 @@ const wrappers = new Map([
   ["else", "else"],
 ]);
 
-/** A property counts as a field, every other subschema as a record. */
+/** A property counts as a field, every other subschema as a record. `labelled` is the path with alternatives by their labels;
+ *  `bare` also leaves out those that stand alone or beside null. */
 export function* entitiesIn(
   json: unknown,
-  { path, place, isField } = { path: "", place: "", isField: false },
+  { path, labelled, bare, isField } = { path: "", labelled: "", bare: "", isField: false },
 ): Iterable<TaggedEntity> {
   if (!isJsonObject(json)) return;
   const entityPath = isField ? path.slice(0, -1) : `${path}object`;
   const entityType = isField ? "sr_field" : "sr_record";
-  yield { entityType, entityPath, identity: `${entityType} ${place}`, tags: tagsIn(json) };
-  const below = (step: string, placeStep = step) => ({
+  // The last leads from the only alternative of a field to that field.
+  const identities = [`labelled ${labelled}`, `${entityType} ${bare}`, `bare ${bare}`];
+  yield { entityType, entityPath, identities, tags: tagsIn(json) };
+  const below = (step: string, { label, isAlone } = { label: step, isAlone: false }) => ({
     path: path + step,
-    place: place + placeStep,
+    labelled: labelled + label,
+    bare: isAlone ? bare : bare + label,
     isField: step.startsWith("object."),
   });
   for (const [step, name] of wrappers) yield* entitiesIn(json[name], below(`${step}.`));
@@ -48,12 +52,11 @@ export function* entitiesIn(
   }
 }
 
-/** What tells alternatives apart when they move: title and type, then order. The only one beside null needs nothing. */
-function labelsOf(alternatives: readonly unknown[]): string[] {
-  const isAlone = alternatives.filter((one) => !isNull(one)).length === 1;
+/** What tells alternatives apart when they move: title and type, then order. */
+function labelsOf(alternatives: readonly unknown[]) {
+  const hasOne = alternatives.filter((one) => !isNull(one)).length === 1;
   const counts = new Map<string, number>();
   return alternatives.map((one) => {
-    if (isAlone && !isNull(one)) return "";
     const type = member(one, "properties") === undefined ? member(one, "type") : "object";
     // One with a title counts among its type too: getting a title must not move its neighbours.
     const [byType, byTitle] = [[type], [type, member(one, "title")]].map((parts) => {
@@ -61,7 +64,8 @@ function labelsOf(alternatives: readonly unknown[]): string[] {
       counts.set(label, (counts.get(label) ?? 0) + 1);
       return `${label}${counts.get(label)}.`;
     });
-    return member(one, "title") === undefined ? byType : byTitle;
+    const label = member(one, "title") === undefined ? byType : byTitle;
+    return { label, isAlone: hasOne && !isNull(one) };
   });
 }
 
