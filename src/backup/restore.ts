@@ -9,8 +9,14 @@ import { crc32c } from "../bytes/crc32c.ts";
 import { joinBytes } from "../bytes/join.ts";
 import { offsetsPassedOver } from "../cluster/sole-survivor.ts";
 import { Fault } from "../errors.ts";
+import { producerAgeMsMax } from "../partition/producers.ts";
 import { portions, portionsWithin } from "../portions.ts";
-import { baseOffsetAt, nextOffsetAt } from "../records/batch-layout.ts";
+import {
+  baseOffsetAt,
+  clearProducer,
+  maxTimestampAt,
+  nextOffsetAt,
+} from "../records/batch-layout.ts";
 import { schemasTopic } from "../registry/topic.ts";
 import { isCredential, needsAuth } from "./access.ts";
 import type { Archive } from "./archive.ts";
@@ -156,7 +162,7 @@ export async function restore(parts: RestoreParts, plan: Plan): Promise<string[]
   refuseTaken(begun.filter(({ state }) => state === "taken"));
   if (!wish.jumps) refuseJumped(begun);
   const places = begun.flatMap((topic) => topic.ends.map((_, partition) => ({ topic, partition })));
-  await inLanes(places, ({ topic, partition }) => fill(parts, topic, partition));
+  await inLanes(places, (place) => fill(parts, place, manifest));
   await inLanes(plan.groups, (group) => addGroup(cluster, group));
   const opened = await inLanes(begun, ({ topic, saved }) => {
     const objects = wish.keepsRetention ? [] : objectsOf(saved);
@@ -271,10 +277,11 @@ async function addRows(
 
 async function fill(
   parts: RestoreParts,
-  { topic, saved, ends }: PlannedTopic,
-  partition: number,
+  { topic: planned, partition }: { readonly topic: PlannedTopic; readonly partition: number },
+  { takenAt }: Manifest,
 ): Promise<void> {
   const { cluster, archive, onBytes } = parts;
+  const { topic, saved, ends } = planned;
   const { start: logStartOffset, end, objects, tail } = saved.partitions[partition];
   const target = { topic: topic.name, origin: topic.origin, partition, logStartOffset };
   const all = [...objects, ...tail];
@@ -287,6 +294,9 @@ async function fill(
   for (const object of all.slice(first)) {
     const stored = await archive.batches({ ...object, topicId: saved.topicId, partition });
     const batches = stored.filter((batch) => nextOffsetAt(batch, 0) > logStartOffset);
+    // A partition remembers each producer for a day from its append: those of a whole history would leave no room for new ones.
+    for (const batch of batches)
+      if (maxTimestampAt(batch, 0) < takenAt - producerAgeMsMax) clearProducer(batch, 0);
     for (const page of portionsWithin(batches, { bytes: pageBytes, pieces: pageBatchesMax })) {
       const nextOffset = nextOffsetAt(page.at(-1)!, 0);
       await cluster.ask("append", { ...target, from, batches: joinBytes(page), nextOffset });

@@ -4,6 +4,8 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { selectorOf } from "../../src/backup/protocol.ts";
 import { granted } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
+import { ownProducers } from "../../src/partition/producer-room.ts";
+import { producerAgeMsMax } from "../../src/partition/producers.ts";
 import { newFolder, startSite } from "./site.ts";
 
 setDefaultTimeout(60_000);
@@ -29,6 +31,24 @@ test("a batch as large as a request comes back", async () => {
   const { code, err } = await site.run(`restore ${folder.path} --topic large --as ${name}`);
   expect(code, err).toBe(0);
   expect(await site.bounds(name)).toEqual(["0-1-1"]);
+});
+
+test("producers that had left long before the backup take no room from new ones, and the latest are known", async () => {
+  using folder = newFolder();
+  await using lost = await startSite();
+  await lost.create("jobs");
+  const by = (id: number) => ({ producer: { id, epoch: 0, baseSequence: 0 } });
+  const timestamp = Date.now() - producerAgeMsMax - 1;
+  for (let id = 1; id <= ownProducers; id += 1)
+    await lost.write("jobs", ["k=old"], { ...by(id), timestamp });
+  await lost.write("jobs", ["k=latest"], by(1_000));
+  await lost.backUp(folder);
+  await using site = await startSite({ settings: { "producer.ids.max": "0" } });
+  const { code, err } = await site.run(`restore ${folder.path}`);
+  expect(code, err).toBe(0);
+  await site.write("jobs", ["k=latest"], by(1_000));
+  await site.write("jobs", ["k=new"], by(1_001));
+  expect(await site.read("jobs")).toEqual([...(await lost.read("jobs")), "101 k=new"]);
 });
 
 test("a group whose offsets are larger than a request comes back", async () => {
