@@ -99,6 +99,9 @@ export class Push {
     const existing = all.get(name);
     if (existing !== undefined) guard(existing);
     checkNoRival(wanted, all.values());
+    // A driver of 0.2.0 ignores it: its filter would see the stored bytes, and pass every record over.
+    if (settings.decode && !existing?.settings.decode)
+      granted(broker.levels.refusal("a subscription that decodes", 4));
     const { group: groupId, topics } = settings;
     const from = wanted.from ?? "earliestUnlessSet";
     granted(await (await broker.shares()).begin({ groupId, topics, from }));

@@ -11,6 +11,7 @@ import { parseAddress } from "../../src/address.ts";
 import { apis } from "../../src/kafka/api-table.ts";
 import { startNode } from "../../src/node/node.ts";
 import { startNodeProcess } from "../durability/node-process.ts";
+import { ask } from "../push/receiver.ts";
 import { sparePort } from "../../src/testing/spare-port.ts";
 
 const keysOfLevel2 = [
@@ -61,4 +62,25 @@ test("routes and Kafka's APIs of level 3 come with that level, without a restart
   });
   expect(await keysAt(kafka)).toEqual(apis.map(({ key }) => key));
   expect(await refusedAt(node.url)).toEqual([]);
+}, 60_000);
+
+test("a subscription decodes only from level 4 on, for a driver of 0.2.0 would pass its records over", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "rivulet-since-"));
+  using _ = { [Symbol.dispose]: () => rmSync(dir, { recursive: true, force: true }) };
+  const http = parseAddress("127.0.0.1:0")!;
+  const program = { levels: [2, 3] } as const;
+  const older = await startNode({ storage: { dir }, http, version: "0.2.0", program });
+  if ("heldBy" in older) throw new Error("The folder is held");
+  await older.stop({ graceMs: 0 });
+
+  await using node = await startNodeProcess({ data: dir, args: ["--push-allow", "127.0.0.1"] });
+  await ask(node, "POST /v1/topics/orders/records", { records: [{ value: "1" }] });
+  const body = { group: "billing", topics: ["orders"], url: node.url, from: "latest" };
+  const put = (decode: boolean) => ask(node, "PUT /v1/subscriptions/billing", { ...body, decode });
+  const refused = { code: "unsupported_version" };
+  expect(await put(true)).toMatchObject(refused);
+  expect(await put(false)).toMatchObject({ http: 201 });
+  expect(await put(true)).toMatchObject(refused);
+  await ask(node, "POST /v1/cluster/level", { action: "finish" });
+  expect(await put(true)).toMatchObject({ http: 200, decode: true });
 }, 60_000);
