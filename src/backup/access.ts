@@ -20,10 +20,11 @@ import type { Asked } from "../mirror/source.ts";
 import { aclFault, aclText, keyOf, type Acl } from "../security/acls.ts";
 import { facts } from "../security/auth-mode.ts";
 import { safeUrl } from "../security/oidc-client.ts";
+import { principalFault, userNameFault } from "../security/principals.ts";
 import { entityKey, refuseQuotaChange } from "../security/quota-table.ts";
 import { scramIterations, scramMechanisms } from "../security/scram.ts";
 import type { Security } from "../security/security.ts";
-import { count, time, type SavedRow } from "./manifest.ts";
+import { count, matching, time, type SavedRow } from "./manifest.ts";
 import type { Answer, Question } from "./protocol.ts";
 
 /** `fault`: why it is not taken. */
@@ -33,6 +34,11 @@ interface Checked {
   readonly words: string;
   readonly fault?: string | null | undefined;
 }
+
+// A credential is removed by its id or name, so those must be such that a request can name them.
+const apiKeyId = matching(/^[\da-f]{16}$/);
+const signingKeyId = matching(/^sk-[\da-f]{16}$/);
+const providerName = matching(/^[a-z][a-z\d-]{0,39}$/);
 
 const apiKey = shape({
   principal: text,
@@ -51,12 +57,12 @@ const scramUser = shape({
   serverKey: text,
 });
 const signingKeys = list(
-  shape({ id: text, name: text, x: text, maxTtlMs: count, createdAt: time }),
+  shape({ id: signingKeyId, name: text, x: text, maxTtlMs: count, createdAt: time }),
   3,
 );
 const provider = shape({
   id: text,
-  name: text,
+  name: providerName,
   issuer: text,
   audience: optional(text),
   clientId: optional(text),
@@ -93,19 +99,27 @@ const credentials = {
   },
   apiKeys({ key, row: saved }): Checked {
     const row = apiKey(saved, "API key");
-    return { key, row, words: `API key ${key} of ${row.principal}, made ${dateOf(row.createdAt)}` };
+    const words = `API key ${key} of ${row.principal}, made ${dateOf(row.createdAt)}`;
+    return {
+      key: apiKeyId(key, "the id of an API key"),
+      row,
+      words,
+      fault: principalFault(row.principal),
+    };
   },
   scramUsers(saved): Checked {
     const row = scramUser(saved.row, "user");
     const { name, mechanism, iterations } = row;
     const isFit = iterations >= scramIterations.min && iterations <= scramIterations.max;
-    const fault = isFit ? null : `a password has ${iterations} iterations`;
+    const fault = isFit ? userNameFault(name) : `a password has ${iterations} iterations`;
     return { key: `${mechanism} ${name}`, row, words: `Password of ${name}, ${mechanism}`, fault };
   },
   signingKeys({ key, row: saved }): Checked {
     const row = signingKeys(saved, "signing keys");
     const dated = row.map(({ id, createdAt }) => `${id}, made ${dateOf(createdAt)}`);
-    const fault = row.every(({ name }) => name === key) ? null : "a signing key has two names";
+    const fault = row.every(({ name }) => name === key)
+      ? userNameFault(key)
+      : "a signing key has two names";
     return { key, row, words: `Signing keys of ${key}: ${dated.join("; ")}`, fault };
   },
   providers(saved): Checked {

@@ -36,7 +36,7 @@ export const count: Reader<number> = (value, name) => {
   throw malformed(`${name} must not be negative`);
 };
 
-const matching =
+export const matching =
   (form: RegExp): Reader<string> =>
   (value, name) => {
     if (form.test(text(value, name))) return value as string;
