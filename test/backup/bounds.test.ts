@@ -33,11 +33,12 @@ test("a batch as large as a request comes back", async () => {
   expect(await site.bounds(name)).toEqual(["0-1-1"]);
 });
 
+const by = (id: number) => ({ producer: { id, epoch: 0, baseSequence: 0 } });
+
 test("producers that had left long before the backup take no room from new ones, and the latest are known", async () => {
   using folder = newFolder();
   await using lost = await startSite();
   await lost.create("jobs");
-  const by = (id: number) => ({ producer: { id, epoch: 0, baseSequence: 0 } });
   const timestamp = Date.now() - producerAgeMsMax - 1;
   for (let id = 1; id <= ownProducers; id += 1)
     await lost.write("jobs", ["k=old"], { ...by(id), timestamp });
