@@ -82,8 +82,10 @@ export function openCatalogue(path: string): Catalogue {
       db = openSqlite(path, "rw");
       if (hasKnownSchema(db) && isWhole(db)) return catalogueOf(db);
     } catch (error) {
-      if (!(error instanceof Fault) || ["storage_full", "overloaded"].includes(error.code))
+      if (!(error instanceof Fault) || ["storage_full", "overloaded"].includes(error.code)) {
+        db?.close();
         throw error;
+      }
       isShort = lacksDescriptors();
     }
     db?.close();
