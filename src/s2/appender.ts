@@ -116,7 +116,7 @@ export class Appender {
     for (let tries = 0; world.monotonic() < until; tries++) {
       if (tries > 1) await sleep(world, Math.min(tries, 20) * world.random());
       const guess = tries === 0 ? this.#log.knownEnd : null;
-      const before = guess ?? (await this.#log.end());
+      const before = guess ?? (await this.#log.endForAppend());
       this.#dropIfLeft();
       const sequenced = sequence(before, group, world.now());
       const end = { topic: this.#log.topic, topicId: this.#stream.topicId, offset: before.seqNum };

@@ -41,8 +41,10 @@ export class StreamLog {
   readonly #broker: Broker;
   readonly #catalog: Catalog;
   readonly #stream: Stream;
-  /** Where the stream ended once: true of that offset for good. */
+  /** Where an append through this node left the stream: true of that offset for good. */
   knownEnd: StreamEnd | null = null;
+  /** The one that a reader was told last. Its token may be the catalog's from before a fence was copied there. */
+  #toldEnd: StreamEnd | null = null;
 
   constructor(broker: Broker, catalog: Catalog, of: { stream: Stream; topic: string }) {
     this.#broker = broker;
@@ -64,8 +66,18 @@ export class StreamLog {
     return await this.endAt((await this.bounds()).end);
   }
 
+  /** As end(), with a token that appends may go by. */
+  async endForAppend(): Promise<StreamEnd> {
+    return await this.#readEnd((await this.bounds()).end);
+  }
+
   /** The end as it was when `seqNum` was the next. Cost: none if it is known, else a fetch of the last batch. */
   async endAt(seqNum: number): Promise<StreamEnd> {
+    if (this.#toldEnd?.seqNum === seqNum) return this.#toldEnd;
+    return (this.#toldEnd = await this.#readEnd(seqNum));
+  }
+
+  async #readEnd(seqNum: number): Promise<StreamEnd> {
     if (this.knownEnd?.seqNum === seqNum) return this.knownEnd;
     const { record, first, end } = await this.#recordAt(Math.max(0, seqNum - 1));
     if (end < seqNum) throw s2Error("unavailable", "The stream's leader has just changed");
@@ -75,7 +87,7 @@ export class StreamLog {
       seqNum === 0 ? null : (record?.token ?? (await this.#row())?.fence?.token ?? null);
     // Any door can write the header. A sweep's own stands where it found the stream due.
     const isClosed = last?.isClosed === true && last.offset === (await this.#row())?.empty?.end;
-    return (this.knownEnd = { seqNum, timestamp: last?.timestamp ?? 0, token, isClosed });
+    return { seqNum, timestamp: last?.timestamp ?? 0, token, isClosed };
   }
 
   /** Shows the records of one fetch to `take`, borrowed, until it returns false. */

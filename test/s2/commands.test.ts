@@ -3,6 +3,7 @@
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 // A first import takes real time.
 import "../../edge/server/compat/s2/api.ts";
+import { produceRecords } from "../../src/broker/produce-records.ts";
 import { forNobody } from "../../src/leaving.ts";
 import { S2 } from "../../src/s2/s2.ts";
 import { appendVerb } from "../../src/s2/verb.ts";
@@ -17,8 +18,9 @@ const [topic, records] = ["s2.my-basin.s", "streams/s/records"];
 async function withStream() {
   const cluster = await BrokerCluster.of(3, { regions: ["eu", "us", "ap"], roundTripMs: 40 });
   const { world } = cluster;
-  const doors = cluster.nodes.map(({ broker, slabs }) => {
-    const s2 = new S2(world, broker);
+  const s2s = cluster.nodes.map(({ broker }) => new S2(world, broker));
+  const doors = cluster.nodes.map(({ broker, slabs }, at) => {
+    const s2 = s2s[at];
     broker.internals.calls.serve(appendVerb, (call) => s2.answer(call));
     return createDoor({ broker, slabs, world, options: { s2: () => Promise.resolve(s2) } });
   });
@@ -43,7 +45,7 @@ async function withStream() {
   await cluster.until(post(1, "basins", { basin: "my-basin" }));
   await cluster.until(post(1, "streams", { stream: "s" }));
   await cluster.until(post(1, records, { records: [{ body: "x" }] }));
-  return { cluster, world, post, leader: cluster.leaderOf(topic)!.nodeId };
+  return { cluster, world, s2s, post, leader: cluster.leaderOf(topic)!.nodeId };
 }
 
 /** Protocol Buffers' field of bytes, and a session's frame of one record. */
@@ -91,6 +93,31 @@ test("nor does one whose client left while its stream was looked up", async () =
   spy.mockRestore();
   for (const all of held) send(...all);
   await world.run(10_000);
+  expect(await cluster.until(post(leader, records, withNewToken))).toBe(200);
+});
+
+test("a fence holds though another door wrote and a reader looked before it was acknowledged", async () => {
+  const { cluster, world, s2s, post, leader } = await withStream();
+  const [{ catalog, streams }, { broker, slabs }] = [s2s[leader - 1], cluster.node(leader)];
+  await cluster.until(post(leader, records, fenceOf("old")));
+  const [change, mayCopy] = [catalog.change.bind(catalog), Promise.withResolvers<void>()];
+  spyOn(catalog, "change").mockImplementation((what) => mayCopy.promise.then(() => change(what)));
+  const fenced = post(leader, records, fenceOf("new"));
+  await world.run(500);
+  const record = { key: null, value: null, headers: [], timestamp: world.now() };
+  const plain = { topic, partition: 0, records: [record] };
+  await cluster.until(
+    produceRecords({ slabs, producing: broker.records }, plain, {
+      timeoutMs: 5_000,
+      trusted: true,
+    }),
+  );
+  const { log } = streams.open(catalog.known().stream({ basin: "my-basin", name: "s" })!);
+  expect(await cluster.until(log.end())).toMatchObject({ seqNum: 4 });
+  mayCopy.resolve();
+  expect(await cluster.until(fenced)).toBe(200);
+  const withOldToken = { ...withNewToken, fencing_token: "old" };
+  expect(await cluster.until(post(leader, records, withOldToken))).toBe(412);
   expect(await cluster.until(post(leader, records, withNewToken))).toBe(200);
 });
 
