@@ -90,9 +90,9 @@ export class FormatVerbs {
   /** The records and fields that have one of the tags; "*" stands for any. */
   findTags(source: SchemaSource, wanted: readonly string[]): TaggedEntity[] {
     const names = new Set(wanted);
-    return this.#entitiesOf(source).filter(({ tags }) =>
-      tags.some((tag) => names.has(tag) || names.has("*")),
-    );
+    return this.#entitiesOf(source)
+      .filter(({ tags }) => tags.some((tag) => names.has(tag) || names.has("*")))
+      .map(({ entityType, entityPath, tags }) => ({ entityType, entityPath, tags }));
   }
 
   /** The inline tags of `earlier`, for the records and fields that `source` still has. Refuses where one with tags
@@ -157,7 +157,8 @@ export class FormatVerbs {
   }
 }
 
-/** What each of `formers` has become: by an identity, else by its path, unless another has moved there. */
+/** What each of `formers` has become: by an identity, else by its path, unless another has moved there,
+ *  or what it stands in has moved away. */
 function heirsAmong(entities: readonly TaggedEntity[], formers: readonly TaggedEntity[]) {
   const byPath = new Map(entities.map((one) => [one.entityPath, one]));
   const byIdentity = new Map(
@@ -170,8 +171,11 @@ function heirsAmong(entities: readonly TaggedEntity[], formers: readonly TaggedE
     return same?.identities?.includes(identity) ? same : byIdentity.get(identity);
   });
   const taken = new Set(found);
+  const moved = new Set<TaggedEntity | undefined>();
   return formers.map((former, at) => {
     const same = byPath.get(former.entityPath);
-    return { former, heir: found[at] ?? (taken.has(same) ? undefined : same) };
+    const isSurelyFound = former.identities !== undefined && byIdentity.has(former.identities[0]);
+    if (moved.has(former.parent) || (isSurelyFound && found[at] !== same)) moved.add(former);
+    return { former, heir: found[at] ?? (taken.has(same) || moved.has(former) ? undefined : same) };
   });
 }

@@ -67,6 +67,8 @@ export interface TaggedEntity extends Entity {
   readonly tags: readonly string[];
   /** What finds it in another version, in a format whose paths change when alternatives move; the surest first. */
   readonly identities?: readonly string[];
+  /** In such a format: what it stands in, which comes before it. */
+  readonly parent?: TaggedEntity | undefined;
 }
 
 /** Inline tags to add and to remove. */

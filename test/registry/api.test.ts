@@ -297,6 +297,16 @@ test("JSON: an alternative that takes a tagged one's place is not taken for it",
   });
 });
 
+test("JSON: a field that is renamed while its alternative moves is not taken for a neighbour's", async () => {
+  await ask("PUT /config/a", { compatibility: "NONE" });
+  await ask(toA, withPart({ oneOf: [person(secret, "Person"), plain] }));
+  const renamed = { title: "Person", properties: { taxId: plain } };
+  const later = withPart({ oneOf: [firm, renamed, plain] });
+  expect((await ask(toA, { ...later, propagateSchemaTags: true })).json).toMatchObject({
+    message: expect.stringContaining("oneof.0.object.ssn has tags and is gone"),
+  });
+});
+
 test("a caller that accepts only plain JSON gets that type", async () => {
   const { headers } = await registryAt(node.registry, { accept: "application/json" })(
     "GET /subjects",

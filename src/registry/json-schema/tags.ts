@@ -30,25 +30,27 @@ const wrappers = new Map([
 export function* entitiesIn(
   json: unknown,
   { path, labelled, bare, isField } = { path: "", labelled: "", bare: "", isField: false },
+  parent?: TaggedEntity,
 ): Iterable<TaggedEntity> {
   if (!isJsonObject(json)) return;
   const entityPath = isField ? path.slice(0, -1) : `${path}object`;
   const entityType = isField ? "sr_field" : "sr_record";
   // The last leads from the only alternative of a field to that field.
   const identities = [`labelled ${labelled}`, `${entityType} ${bare}`, `bare ${bare}`];
-  yield { entityType, entityPath, identities, tags: tagsIn(json) };
+  const entity: TaggedEntity = { entityType, entityPath, identities, parent, tags: tagsIn(json) };
+  yield entity;
   const below = (step: string, { label, isAlone } = { label: step, isAlone: false }) => ({
     path: path + step,
     labelled: labelled + label,
     bare: isAlone ? bare : bare + label,
     isField: step.startsWith("object."),
   });
-  for (const [step, name] of wrappers) yield* entitiesIn(json[name], below(`${step}.`));
+  for (const [step, name] of wrappers) yield* entitiesIn(json[name], below(`${step}.`), entity);
   for (const [step, container] of containers) {
     const children = json[container] ?? {};
     const labels = Array.isArray(children) ? labelsOf(children) : [];
     for (const [at, [name, child]] of Object.entries(children).entries())
-      yield* entitiesIn(child, below(`${step}.${name}.`, labels[at]));
+      yield* entitiesIn(child, below(`${step}.${name}.`, labels[at]), entity);
   }
 }
 
