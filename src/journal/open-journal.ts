@@ -59,7 +59,7 @@ export interface OpenJournalOptions extends Partial<JournalSettings> {
   readonly slabs: SlabPool;
   /** The catalogue was found damaged while the journal was open, and is being made again. */
   readonly onCatalogueFault?: (fault: Fault) => void;
-  /** Sealing or merging has begun to fail. It is tried again; writes are refused once the flat files are full. */
+  /** Sealing has begun to fail. It is tried again; writes are refused once the flat files are full. */
   readonly onTrouble?: (fault: Fault) => void;
   /** A write has failed, and none is made until a restart. Told once. */
   readonly onFailed?: (fault: Fault) => void;
