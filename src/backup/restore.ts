@@ -19,7 +19,7 @@ import {
 } from "../records/batch-layout.ts";
 import { schemasTopic } from "../registry/topic.ts";
 import { isCredential, needsAuth } from "./access.ts";
-import type { Archive } from "./archive.ts";
+import { damageOf, type Archive } from "./archive.ts";
 import { checkSelection } from "./back-up.ts";
 import type { Cluster } from "./cluster-client.ts";
 import {
@@ -292,7 +292,12 @@ async function fill(
   );
   let from = all[first - 1]?.nextOffset ?? 0;
   for (const object of all.slice(first)) {
-    const stored = await archive.batches({ ...object, topicId: saved.topicId, partition });
+    const placed = { ...object, topicId: saved.topicId, partition };
+    const stored = await archive.batches(placed).catch(damageOf);
+    if (stored instanceof Fault) {
+      const detail = `Cannot restore ${saved.name}: ${stored.message}. Put a whole copy of that object there and run this again, or name the other topics by --topic`;
+      throw new Fault("storage_damaged", detail);
+    }
     const batches = stored.filter((batch) => nextOffsetAt(batch, 0) > logStartOffset);
     // A partition remembers each producer for a day from its append: those of a whole history would leave no room for new ones.
     for (const batch of batches)

@@ -46,12 +46,14 @@ export async function* verify(
   const damageIn = async (number: number): Promise<readonly string[]> => {
     const manifest = await archive.manifest(number).catch(damageOf);
     if (manifest instanceof Fault) return [manifest.message];
+    const names = new Map(manifest.topics.map(({ topicId, name }) => [topicId, name]));
     const found = await inLanes(manifest.topics.flatMap(objectsOf), async (object) => {
       const claim = JSON.stringify(object);
       if (known.has(claim)) return [claim, known.get(claim)!] as const;
       const read = await archive.batches(object).catch(damageOf);
       onBytes(object.bytes);
-      return [claim, read instanceof Fault ? read.message : null] as const;
+      const name = names.get(object.topicId);
+      return [claim, read instanceof Fault ? `Topic ${name}: ${read.message}` : null] as const;
     });
     known = new Map(found);
     return found.flatMap(([, damage]) => damage ?? []);

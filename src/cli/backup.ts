@@ -151,7 +151,7 @@ export async function verifyBackups(call: Invocation): Promise<number> {
   const verdict =
     damaged.length === 0
       ? `${plural(backups, "backup")}, nothing is damaged. ${words}`
-      : `Damaged: backup ${damaged.join(", ")} of ${backups}. The next one is whole with: rivulet backup --full`;
+      : `Of ${plural(backups, "backup")}, damaged: number ${damaged.join(", ")}. The next one is whole with: rivulet backup --full`;
   await tell(call, { backups, bytes, damaged, damage: [...said] }, verdict);
   return damaged.length === 0 ? 0 : 1;
 }

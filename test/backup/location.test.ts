@@ -141,6 +141,15 @@ test.each<[string, (folder: Folder) => void, string]>([
   expect((await a.run(`backup verify ${folder.path} --until 0s`)).code).toBe(0);
 });
 
+test("verify and restore name the topic of a damaged object", async () => {
+  using folder = newFolder();
+  await a.backUp(folder);
+  flip(folder.objects()[0], 7);
+  expect(await verified(folder)).toMatch(/Topic t: \S+ is damaged/);
+  expect((await b.run(`restore ${folder.path}`)).err).toMatch(/Cannot restore t: .* --topic/);
+  await b.broker.topics.delete("t");
+});
+
 const row = (table: string, value: unknown) => ({ access: [{ table, key: "k", row: value }] });
 const topicWith = (of: Manifest, change: object) => ({ topics: [{ ...of.topics[0], ...change }] });
 
