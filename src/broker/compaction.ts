@@ -29,6 +29,7 @@ export interface CompactionParts extends Omit<RetentionParts, "controller" | "no
 
 interface Candidate {
   readonly topic: Topic;
+  readonly partition: number;
   readonly state: ReplicaState;
 }
 
@@ -118,15 +119,16 @@ export class Compaction {
   /** Coordinators' topics are not among them: a coordinator's saved state is its compacted log. */
   #candidates(): Candidate[] {
     const { topics, journal } = this.#parts;
-    const compacted = new Map<string, Topic>();
+    const compacted = new Map<string, Omit<Candidate, "state">>();
     for (const topic of topics.all()) {
       if (isCoordinated(topic.name) || topic.settings.compaction === null) continue;
-      for (const logId of topic.logIds()) compacted.set(logId, topic);
+      for (const [partition, logId] of topic.logIds().entries())
+        compacted.set(logId, { topic, partition });
     }
     if (compacted.size === 0) return [];
     return [...journal.replicas()].flatMap((state) => {
-      const topic = compacted.get(state.logId);
-      return topic === undefined ? [] : { topic, state };
+      const place = compacted.get(state.logId);
+      return place === undefined ? [] : { ...place, state };
     });
   }
 
@@ -149,7 +151,7 @@ export class Compaction {
   }
 
   /** By the topic's configs as they are now; null: it is not to be cleaned. */
-  #policyOf({ topic, state }: Candidate): CleaningPolicy | null {
+  #policyOf({ topic, partition, state }: Candidate): CleaningPolicy | null {
     const { host, settings } = this.#parts;
     const { compaction } = topic.settings;
     if (compaction === null || topic.deleted || this.#stopped) return null;
@@ -164,6 +166,7 @@ export class Compaction {
     return {
       ...compaction,
       tombstoneMs: withDoubt(Math.max(compaction.tombstoneMs, tombstoneMsMin)),
+      isReplicated: topic.state.assignments[partition].length > 1,
       lagMsMin: withDoubt(compaction.lagMsMin),
       now: host.clock.now(),
       // Only a partition that is open and loaded knows of open transactions.

@@ -244,6 +244,8 @@ export interface CleaningPolicy extends Settled {
   readonly lagMsMax: number;
   /** delete.retention.ms */
   readonly tombstoneMs: number;
+  /** Other replicas drop tombstones by passes of their own: this one must be rid of the deleted values by then. */
+  readonly isReplicated?: boolean;
   /** How long less than a MiB of new records waits for more. */
   readonly fewBytesWaitMs: number;
   /** Memory for the keys of one pass. */

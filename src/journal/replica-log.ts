@@ -102,6 +102,8 @@ export class ReplicaLog implements ReplicaState {
   readonly replaced: number[] = [];
   cleaned = neverCleaned;
   isBeingCleaned = false;
+  /** When the last whole pass since the start began, ms. */
+  passedAt = -Infinity;
   /** Copies on their way to peers, and mending: no pass begins meanwhile. */
   cleaningHolds = 0;
   /** What peers were told with a copy; null since the blocks changed. */

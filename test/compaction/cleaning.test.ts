@@ -78,6 +78,21 @@ test("a log is due by its dirty ratio, or after max.compaction.lag.ms; few bytes
   expect(log.clean(policy)).toEqual([1, 3]);
 });
 
+test("a replicated log has a pass in each half of delete.retention.ms, not more", () => {
+  const log = new KeyedLog();
+  const policy = { dirtyRatioMin: 1, tombstoneMs: 20_000, lagMsMin: 30_000, isReplicated: true };
+  log.put(["a", "1"], ["b", "1"]);
+  log.clean();
+  const times: number[] = [];
+  while (times.length < 4 && log.state.nextOffset < 100) {
+    log.append([keyedBatch([["a", "2"]], { timestamp: log.world.now() })]);
+    log.time.run(1_000);
+    if (log.wait(log.pass(policy))) times.push(log.world.now());
+  }
+  expect(times).toHaveLength(4);
+  for (let i = 1; i < 4; i++) expect(times[i] - times[i - 1]).toBeWithin(9_500, 12_000);
+});
+
 test("retention by age reaches into a cleaned block", () => {
   const log = new KeyedLog();
   for (const timestamp of [10, 20, 30])

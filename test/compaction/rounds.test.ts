@@ -10,7 +10,12 @@ import { ProcessWorld, VirtualTime } from "../world/virtual-time.ts";
 function startRounds(due: () => Promise<number | null>) {
   const time = new VirtualTime();
   const settings = { compaction: {}, tier: { mode: "off" } };
-  const topic = { name: "t", logIds: () => ["t/0"], settings, state: { name: "t" } };
+  const topic = {
+    name: "t",
+    logIds: () => ["t/0"],
+    settings,
+    state: { name: "t", assignments: [[1]] },
+  };
   const state = { logId: "t/0", nextOffset: 10, damage: [] };
   const opened: string[] = [];
   const compaction = new Compaction({

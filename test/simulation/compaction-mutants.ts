@@ -102,6 +102,13 @@ export const compactionMutants: readonly Mutant[] = [
     test: "test/compaction/cleaning.test.ts",
   },
   {
+    id: "a replica below its dirty ratio is never cleaned",
+    file: "src/broker/compaction.ts",
+    find: "assignments[partition].length > 1",
+    replace: "assignments[partition].length > 9",
+    test: "test/compaction/replicas.test.ts",
+  },
+  {
     id: "cleaned files count before their row is durable",
     file: "src/journal/cleaning/log-cleaner.ts",
     find: "await note((cleaned = { ...cleaned, ...progress }));",

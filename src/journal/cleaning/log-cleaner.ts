@@ -24,6 +24,8 @@ import { withDate, type Cleaned, type TombstoneDate } from "./cleaned.ts";
 
 /** A pass costs a saved state, a file and several syncs however little it cleans: less than this waits for more. */
 const fewBytes = 1024 * 1024;
+/** A pass reads the whole log. Where tombstones are kept very briefly, those for their sake read no more than this. */
+const paceBytesPerMs = 10_000;
 
 export interface LogCleanerParts {
   readonly world: World;
@@ -64,7 +66,10 @@ export class LogCleaner implements Cleaner {
     const isUnfinished = dirtyOffset < log.cleaned.offset;
     const isWorthIt = all - clean >= fewBytes || ageMs >= policy.fewBytesWaitMs;
     const isDirty = all - clean >= policy.dirtyRatioMin * all;
-    return isUnfinished || (isWorthIt && isDirty) ? endIndex : null;
+    // By the last pass too: under min.compaction.lag.ms, all that may be cleaned is old.
+    const waitedMs = Math.min(ageMs, policy.now - log.passedAt);
+    const isLate = waitedMs >= waitMsMax(all, policy);
+    return isUnfinished || isLate || (isWorthIt && isDirty) ? endIndex : null;
   }
 
   async clean(replica: LocalReplicaId, policy: CleaningPolicy): Promise<void> {
@@ -137,6 +142,7 @@ export class LogCleaner implements Cleaner {
       const time = Math.floor(policy.now + world.monotonic() - began);
       const tombstones = datesAfter(job, { offset: tombstoneOffset + 1, time });
       await note({ ...cleaned, dirtyOffset, rewritten, tombstones });
+      log.passedAt = policy.now;
       this.counters.passes += 1;
       this.counters.bytesRead += outcome.bytesRead;
       this.counters.bytesWritten += outcome.bytesWritten;
@@ -172,6 +178,13 @@ export class LogCleaner implements Cleaner {
     page.release();
     return page.entries.at(0) ?? null;
   }
+}
+
+/** How long new records wait for a pass, however few they are. Else a reader could get a deleted value from this replica,
+ *  and go on at one that has dropped its tombstone. */
+function waitMsMax(bytes: number, policy: CleaningPolicy): number {
+  if (policy.isReplicated !== true) return Infinity;
+  return Math.max(policy.tombstoneMs / 2, policy.fewBytesWaitMs, bytes / paceBytesPerMs);
 }
 
 /** Tombstones below it have been kept for delete.retention.ms. */
