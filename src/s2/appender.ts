@@ -113,12 +113,15 @@ export class Appender {
   async #write(group: readonly Append[]): Promise<Sequenced> {
     const { world } = this.#parts;
     const until = world.monotonic() + appendMs;
+    const namesToken = group.some(({ input }) => input.fencingToken !== undefined);
     for (let tries = 0; world.monotonic() < until; tries++) {
       if (tries > 1) await sleep(world, Math.min(tries, 20) * world.random());
       const guess = tries === 0 ? this.#log.knownEnd : null;
       const before = guess ?? (await this.#log.endForAppend());
+      const asksCatalog = namesToken && before.token === null;
+      const copiedToken = asksCatalog ? await this.#log.copiedToken(before.seqNum) : undefined;
       this.#dropIfLeft();
-      const sequenced = sequence(before, group, world.now());
+      const sequenced = sequence({ ...before, copiedToken }, group, world.now());
       const end = { topic: this.#log.topic, topicId: this.#stream.topicId, offset: before.seqNum };
       if (sequenced.records.length === 0) {
         // Nothing is written that would prove the guess right.
@@ -145,7 +148,8 @@ export class Appender {
     const { broker, catalog } = this.#parts;
     const copied = catalog.known().stream(this.#stream)?.fence?.token ?? null;
     try {
-      if (end.token !== before.token || end.token !== copied) await this.#copyToken(end);
+      if (end.token !== null && (end.token !== before.token || end.token !== copied))
+        await this.#copyToken(end);
       // By now its name may be another stream's.
       if (trimBefore > 0 && broker.topics.withId(this.#stream.topicId) !== null)
         granted(await broker.records.deleteRecords(this.#log.topic, 0, trimBefore));

@@ -4,7 +4,7 @@
 // What else must be known stands in headers of our own, which S2's readers do not see:
 //
 //   rivulet-s2-timestamp    S2's timestamp, where it is not the stored one
-//   rivulet-s2-fence        of a batch's last record: the fencing token from there on, once one was set
+//   rivulet-s2-fence        of a batch's last record: the fencing token from there on, if the record before told one or the batch sets it
 //   rivulet-s2-closed       the stream is being deleted for being empty
 
 import { Buffer } from "node:buffer";

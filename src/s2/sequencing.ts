@@ -12,8 +12,10 @@ export interface StreamEnd {
   readonly seqNum: number;
   /** Of the last record; none that follows has a lower one. */
   readonly timestamp: number;
-  /** null: none was ever set, which counts as "". */
+  /** null: the log tells none here. */
   readonly token: string | null;
+  /** The catalog's, which counts then; without one, "". It is written to no record: a fence may be on its way there. */
+  readonly copiedToken?: string | undefined;
   readonly isClosed: boolean;
 }
 
@@ -68,7 +70,7 @@ export function sequence(before: StreamEnd, appends: readonly Append[], now: num
 
 function refusalAt(end: StreamEnd, { input, timestamping }: Append): S2Error | null {
   const { fencingToken, matchSeqNum, records } = input;
-  const token = end.token ?? "";
+  const token = end.token ?? end.copiedToken ?? "";
   if (end.isClosed) return s2Error("stream_deletion_pending", "The stream is being deleted");
   if (fencingToken !== undefined && fencingToken !== token)
     return new S2Error(412, { fencing_token_mismatch: token });

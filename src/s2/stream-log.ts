@@ -77,14 +77,19 @@ export class StreamLog {
     return (this.#toldEnd = await this.#readEnd(seqNum));
   }
 
+  /** The catalog's, for that end. It has every fence that was acknowledged before the call. */
+  async copiedToken(seqNum: number): Promise<string | undefined> {
+    return seqNum === 0 ? undefined : (await this.#row())?.fence?.token;
+  }
+
   async #readEnd(seqNum: number): Promise<StreamEnd> {
     if (this.knownEnd?.seqNum === seqNum) return this.knownEnd;
     const { record, first, end } = await this.#recordAt(Math.max(0, seqNum - 1));
     if (end < seqNum) throw s2Error("unavailable", "The stream's leader has just changed");
     const last = seqNum === 0 ? null : (record ?? (await this.#recordBefore(first)));
     // Not an earlier record's: the writes that are lost behind it may have set another.
-    const token =
-      seqNum === 0 ? null : (record?.token ?? (await this.#row())?.fence?.token ?? null);
+    // The catalog's only once no record is left, which a trim does behind the copy.
+    const token = (last === null ? await this.copiedToken(seqNum) : record?.token) ?? null;
     // Any door can write the header. A sweep's own stands where it found the stream due.
     const isClosed = last?.isClosed === true && last.offset === (await this.#row())?.empty?.end;
     return { seqNum, timestamp: last?.timestamp ?? 0, token, isClosed };

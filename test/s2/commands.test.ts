@@ -96,30 +96,60 @@ test("nor does one whose client left while its stream was looked up", async () =
   expect(await cluster.until(post(leader, records, withNewToken))).toBe(200);
 });
 
+/** Until the answer is called. */
+function holdChanges({ catalog }: S2): () => void {
+  const [change, mayGoOn] = [catalog.change.bind(catalog), Promise.withResolvers<void>()];
+  spyOn(catalog, "change").mockImplementation((what) => mayGoOn.promise.then(() => change(what)));
+  return mayGoOn.resolve;
+}
+
+/** As another door does. */
+function writePlain(cluster: BrokerCluster, nodeId: number) {
+  const { broker, slabs } = cluster.node(nodeId);
+  const record = { key: null, value: null, headers: [], timestamp: cluster.world.now() };
+  const plain = { topic, partition: 0, records: [record] };
+  const how = { timeoutMs: 5_000, trusted: true };
+  return cluster.until(produceRecords({ slabs, producing: broker.records }, plain, how));
+}
+
 test("a fence holds though another door wrote and a reader looked before it was acknowledged", async () => {
   const { cluster, world, s2s, post, leader } = await withStream();
-  const [{ catalog, streams }, { broker, slabs }] = [s2s[leader - 1], cluster.node(leader)];
+  const { catalog, streams } = s2s[leader - 1];
   await cluster.until(post(leader, records, fenceOf("old")));
-  const [change, mayCopy] = [catalog.change.bind(catalog), Promise.withResolvers<void>()];
-  spyOn(catalog, "change").mockImplementation((what) => mayCopy.promise.then(() => change(what)));
+  const mayCopy = holdChanges(s2s[leader - 1]);
   const fenced = post(leader, records, fenceOf("new"));
   await world.run(500);
-  const record = { key: null, value: null, headers: [], timestamp: world.now() };
-  const plain = { topic, partition: 0, records: [record] };
-  await cluster.until(
-    produceRecords({ slabs, producing: broker.records }, plain, {
-      timeoutMs: 5_000,
-      trusted: true,
-    }),
-  );
+  await writePlain(cluster, leader);
   const { log } = streams.open(catalog.known().stream({ basin: "my-basin", name: "s" })!);
   expect(await cluster.until(log.end())).toMatchObject({ seqNum: 4 });
-  mayCopy.resolve();
+  mayCopy();
   expect(await cluster.until(fenced)).toBe(200);
   const withOldToken = { ...withNewToken, fencing_token: "old" };
   expect(await cluster.until(post(leader, records, withOldToken))).toBe(412);
   expect(await cluster.until(post(leader, records, withNewToken))).toBe(200);
 });
+
+for (const former of ["old", ""])
+  test(`so does one after "${former}" though the next leader appended meanwhile`, async () => {
+    const { cluster, world, s2s, post, leader } = await withStream();
+    if (former !== "") await cluster.until(post(leader, records, fenceOf(former)));
+    const mayCopy = holdChanges(s2s[leader - 1]);
+    const fenced = post(leader, records, fenceOf("new"));
+    await world.run(500);
+    await writePlain(cluster, leader);
+    const next = leader === 2 ? 3 : 2;
+    await cluster.until(
+      cluster.broker(leader).cluster.transferLeadership({ topic, partition: 0 }, next),
+    );
+    await world.run(2_000);
+    expect(cluster.leaderOf(topic)!.nodeId).toBe(next);
+    const withOldToken = { ...withNewToken, fencing_token: former };
+    await cluster.until(post(next, records, withOldToken));
+    mayCopy();
+    expect(await cluster.until(fenced)).toBe(200);
+    expect(await cluster.until(post(next, records, withOldToken))).toBe(412);
+    expect(await cluster.until(post(next, records, withNewToken))).toBe(200);
+  });
 
 test("an old session may send its last frames and hang up", async () => {
   const { cluster, world, post, leader } = await withStream();
