@@ -10,6 +10,7 @@ import type { ServerHttp2Session, ServerHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { freeBytes } from "../../src/bytes/free.ts";
+import { appendPiece } from "../../src/bytes/join.ts";
 import { objectFrom } from "../../src/bytes/numeric-names.ts";
 import type { Member } from "../../src/sockets/crowd.ts";
 import { smallHeadBytes, waits, type Connection, type ConnectionParts } from "./connection.ts";
@@ -28,6 +29,8 @@ import { percentEncoded } from "./request-head.ts";
 const streamsMax = 100;
 /** What a stream's caller may send ahead; as much again may wait here. */
 const windowBytes = 262_144;
+/** What the runtime takes for a frame that waits there, beside its bytes: a caller may send them one by one. */
+const frameCostBytes = 100;
 
 /** The answer ends the session once what is under way is answered. */
 export function speakHttp2(
@@ -38,7 +41,7 @@ export function speakHttp2(
   const settings = { maxConcurrentStreams: streamsMax, initialWindowSize: windowBytes };
   const server = createServer({ settings });
   let session: ServerHttp2Session | undefined;
-  let underWay = 0;
+  const underWay = new Set<Exchange>();
   server.on("session", (opened) => {
     session = opened;
     opened.on("error", () => undefined);
@@ -48,16 +51,22 @@ export function speakHttp2(
   server.on("stream", (stream: ServerHttp2Stream, headers: IncomingHttpHeaders, flags: number) => {
     stream.on("error", () => undefined);
     // A stream that is reset frees its place at once, but its work goes on (CVE-2023-44487).
-    if (underWay === 2 * streamsMax) return connection.drop();
-    underWay += 1;
+    if (underWay.size === 2 * streamsMax) return connection.drop();
     connection.dueAt = Infinity;
     parts.crowd.take(connection);
     const hasBody = (flags & constants.NGHTTP2_FLAG_END_STREAM) === 0;
-    void new Exchange(stream, { parts, connection, headers, hasBody }).answer().finally(() => {
-      if (--underWay === 0) connection.dueAt = parts.now() + waits.idleMs;
+    const exchange = new Exchange(stream, { parts, connection, headers, hasBody });
+    underWay.add(exchange);
+    void exchange.answer().finally(() => {
+      underWay.delete(exchange);
+      if (underWay.size === 0) connection.dueAt = parts.now() + waits.idleMs;
     });
   });
-  server.emit("connection", paced(socket, parts, connection));
+  const inner = paced(socket, parts, connection);
+  inner.on("piece", () => {
+    for (const exchange of underWay) exchange.countFrames();
+  });
+  server.emit("connection", inner);
   // A closed session ends its side, but a caller that keeps it in a pool never looks at it. Until then the runtime holds answers.
   const linger = (): void => void (connection.dueAt = parts.now() + waits.lingerMs);
   return () => {
@@ -68,7 +77,7 @@ export function speakHttp2(
 }
 
 /** The socket, read piece by piece as the budget allows. Given the socket itself, the runtime parses all that has come at once:
- *  twenty callers with frames of one byte made turns of seconds. */
+ *  twenty callers with frames of one byte made turns of seconds. Emits "piece" behind each. */
 function paced(socket: Socket, parts: ConnectionParts, connection: Connection): Duplex {
   const [{ held }, { address }] = [parts, connection];
   const closed = new AbortController();
@@ -97,6 +106,7 @@ function paced(socket: Socket, parts: ConnectionParts, connection: Connection): 
       const budget = budgetOfRead(parts, { address, bytes: bytes.length }, connection.uploadBudget);
       await budget.take(address, piece.length * costs.byte, closed.signal);
       inner.push(piece);
+      inner.emit("piece");
     }
     held.leave(waiting);
     socket.resume();
@@ -135,8 +145,8 @@ class Exchange implements HttpRequest, HttpBody, Member {
   readonly #stream: ServerHttp2Stream;
   readonly #parts: ConnectionParts;
   readonly #left = new AbortController();
-  #unread: Buffer[] = [];
-  readonly #held = { head: 0, unread: 0, kept: 0, unsent: 0 };
+  #unread: Uint8Array[] = [];
+  readonly #held = { head: 0, unread: 0, frames: 0, kept: 0, unsent: 0 };
   #state: "open" | "whole" | "broken" = "open";
   /** A read() waits for more of the body, or a write for the caller. */
   #wakeReader = (): void => undefined;
@@ -218,6 +228,14 @@ class Exchange implements HttpRequest, HttpBody, Member {
     this.#forgetUnread();
   }
 
+  /** Those that have come while the stream is paused; no event tells of them. */
+  countFrames(): void {
+    if (!this.#stream.isPaused()) return;
+    const { readableBuffer } = this.#stream as unknown as { readableBuffer: readonly unknown[] };
+    const bytes = readableBuffer.length * frameCostBytes;
+    if (bytes !== this.#held.frames) this.#hold("frames", bytes);
+  }
+
   async #send({ status, headers, body }: HttpAnswer): Promise<void> {
     const sent = sendable(body);
     const reader = sent instanceof ReadableStream ? sent.getReader() : null;
@@ -251,7 +269,7 @@ class Exchange implements HttpRequest, HttpBody, Member {
 
   #receive(bytes: Buffer): void {
     if (this.#state !== "open") return;
-    this.#unread.push(bytes);
+    appendPiece(this.#unread, bytes);
     this.#hold("unread", this.#held.unread + bytes.length);
     if (this.#held.unread >= windowBytes) this.#stream.pause();
     this.#wakeReader();
@@ -259,6 +277,7 @@ class Exchange implements HttpRequest, HttpBody, Member {
 
   #forgetUnread(): void {
     this.#unread = [];
+    this.#held.frames = 0;
     this.#hold("unread", 0);
     this.#stream.resume();
   }
@@ -276,10 +295,10 @@ class Exchange implements HttpRequest, HttpBody, Member {
     this.#wakeWriter();
   }
 
-  #hold(what: "head" | "unread" | "kept" | "unsent", bytes: number): void {
+  #hold(what: "head" | "unread" | "frames" | "kept" | "unsent", bytes: number): void {
     this.#held[what] = bytes;
-    const { head, unread, kept, unsent } = this.#held;
-    const all = head + unread + kept + unsent;
+    const { head, unread, frames, kept, unsent } = this.#held;
+    const all = head + unread + frames + kept + unsent;
     if (all === 0 || this.signal.aborted) this.#parts.held.leave(this);
     else this.#parts.held.take(this, all);
   }

@@ -1,5 +1,6 @@
 // HTTP/2 on real sockets, over a handler that sends back what it gets.
 
+import { heapStats } from "bun:jsc";
 import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -163,6 +164,57 @@ async function hastyServer(body: Uint8Array | null, waited: (ms: number) => void
     answer: () => ({ status: 200, headers: {}, body }),
   });
 }
+
+function arrays(): number {
+  Bun.gc(true);
+  return heapStats().objectTypeCounts["Uint8Array"];
+}
+
+test("an unread body in frames of one byte is not kept as an array for each", async () => {
+  const server = await hastyServer(Uint8Array.of(1), () => undefined);
+  const before = arrays();
+  const socket = connectTcp(server.port, "127.0.0.1");
+  const hasPong = Promise.withResolvers<void>();
+  socket.on("data", (bytes: Buffer) => bytes.includes("all here") && hasPong.resolve());
+  // With a window of 0 the answer cannot go out.
+  const [noWindow, post] = ["000006040000000000000400000000", "000006010400000001838684010161"];
+  socket.write(preface);
+  socket.write(`${noWindow}${post}${"00000100000000000120".repeat(20_000)}`, "hex");
+  socket.write("\0\0\x08\x06\0\0\0\0\0all here");
+  await hasPong.promise;
+  const kept = arrays() - before;
+  socket.destroy();
+  await server.stop(0);
+  expect(kept).toBeLessThan(2_000);
+});
+
+test("those that wait in the runtime, behind a full window, are counted", async () => {
+  const hasLeft = Promise.withResolvers<void>();
+  const server = new HttpServer({
+    listen: await onNode({ hostname: "127.0.0.1", port: 0, allowHalfOpen: true }),
+    world: systemWorld,
+    connectionsMax: 10,
+    heldBytesMax: 1e6,
+    speakHttp2,
+    answer({ signal }) {
+      signal.addEventListener("abort", () => hasLeft.resolve());
+      return { status: 200, headers: {}, body: new ReadableStream() };
+    },
+  });
+  const socket = connectTcp(server.port, "127.0.0.1").on("error", () => undefined);
+  const send = async (hex: string): Promise<void> => {
+    socket.write(`${hex}000008060000000000${Buffer.from("all here").toHex()}`, "hex");
+    while (!((await once(socket, "data"))[0] as Buffer).includes("all here"));
+  };
+  socket.write(preface);
+  await send("000000040000000000000006010400000001838684010161");
+  await send("000000040100000000");
+  for (let i = 0; i < 16; i++) await send(`004000000000000001${"20".repeat(16_384)}`);
+  socket.write("00000100000000000120".repeat(20_000), "hex");
+  await hasLeft.promise;
+  socket.destroy();
+  await server.stop(0);
+});
 
 test("a stop does not wait for an idle caller to close its side", async () => {
   const waitedMs: number[] = [];
