@@ -131,6 +131,14 @@ const credential = new RegExp(`^(?!ce-)(?:.*[-_.])?(?:${credentialEndings.join("
 const holdsCredential = (parameter: string): boolean =>
   new URLSearchParams(parameter).keys().some((name) => credential.test(name));
 
+/** Proxies repeat the URL under names of their own, such as X-Original-URL. `pass` is the login of Upstash's webhook. */
+function repeatsCredential(name: string, value: string): boolean {
+  const at = value.indexOf("?");
+  if (at < 0 || name.startsWith("ce-")) return false;
+  const names = new URLSearchParams(value.slice(at)).keys();
+  return names.some((one) => one === "pass" || one === "ticket" || credential.test(one));
+}
+
 /** Of the connection, the way here, or this node. */
 const notStored = new Set<string>([
   "accept",
@@ -153,7 +161,7 @@ function sendersHeaders(headers: HeaderTable): RecordHeader[] {
   return (
     Object.entries(headers)
       .filter(([name]) => !notStored.has(name) && !name.startsWith(ownHeaderPrefix))
-      .filter(([name]) => !credential.test(name))
+      .filter(([name, value]) => !credential.test(name) && !repeatsCredential(name, value))
       // A header's text has a character for each byte that was sent: UTF-8 stays what it was.
       .map(([name, value]) => [name, Buffer.from(value, "latin1")])
   );

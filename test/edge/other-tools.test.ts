@@ -426,3 +426,17 @@ test("a webhook stores signatures and the parts of a CloudEvent, and no credenti
   const names = (record.headers as [string, string][]).map(([name]) => name);
   expect(names.filter((name) => name in headers)).toEqual(kept);
 });
+
+test("nor a header in which a proxy repeats a URL with a credential", async () => {
+  const urls = {
+    "ce-source": "/a?token=1",
+    "x-callback": "/a?compass=1",
+    "x-envoy-original-path": "/a?b=1&ticket=1",
+    "x-original-uri": "/a?token=1",
+    "x-original-url": "/a?topic=t&pass=1",
+  };
+  await node.ask(webhook, "x", urls);
+  const [record] = await stored();
+  const names = (record.headers as [string, string][]).map(([name]) => name);
+  expect(names.filter((name) => name in urls)).toEqual(["ce-source", "x-callback"]);
+});
