@@ -14,17 +14,19 @@ export async function numbersIn(archive: Archive): Promise<number[]> {
 }
 
 /** The newest one that was taken by that time; null: the newest. Never an older one in place of a damaged one. */
-export async function findBackup(archive: Archive, until: number | null): Promise<Manifest> {
-  const numbers = await numbersIn(archive);
-  if (until === null) return await archive.manifest(numbers.at(-1)!);
+export async function findBackup(archive: Archive, time: number | null): Promise<Manifest> {
+  const until = time ?? Infinity;
   /** Of the next newer one, which may have been taken by then too. */
   let damage: Fault | null = null;
-  for (const number of numbers.toReversed()) {
+  for (const number of (await numbersIn(archive)).toReversed()) {
     const summary = await archive.summary(number).catch(damageOf);
     if (summary instanceof Fault) damage = summary;
     else if (summary.takenAt > until) damage = null;
-    else if (damage === null || summary.takenAt === until) return await archive.manifest(number);
-    else {
+    else if (damage === null || summary.takenAt === until) {
+      const manifest = await archive.manifest(number).catch(damageOf);
+      if (!(manifest instanceof Fault)) return manifest;
+      damage = manifest;
+    } else {
       const detail = `${damage.message}. For the backup before it: --until ${new Date(summary.takenAt).toISOString()}`;
       throw new Fault("storage_damaged", detail);
     }

@@ -8,7 +8,7 @@ import { Archive, damageOf, storeAt } from "../backup/archive.ts";
 import { backUp } from "../backup/back-up.ts";
 import { reachCluster, type Cluster } from "../backup/cluster-client.ts";
 import { summaryOf, type SavedDefinition } from "../backup/manifest.ts";
-import { inLanes } from "../backup/tries.ts";
+import { inLanes, type Patience } from "../backup/tries.ts";
 import { findBackup, numbersIn, prune, verify } from "../backup/upkeep.ts";
 import { Fault } from "../errors.ts";
 import { parseIsoTime } from "../iso-time.ts";
@@ -175,8 +175,14 @@ async function pruneAndTell(call: Invocation, archive: Archive): Promise<void> {
 export function archiveOf({ positionals: [location], terminal }: Invocation): Archive {
   const fault = tildeFault(location);
   if (fault !== null) throw new WrongUsage(`The location ${fault.wrong}`);
-  return new Archive(storeAt(location, terminal.env), { world, pause: (ms) => terminal.pause(ms) });
+  return new Archive(storeAt(location, terminal.env), patienceOf(terminal));
 }
+
+const patienceOf = (terminal: Invocation["terminal"]): Patience => ({
+  world,
+  pause: (ms) => terminal.pause(ms),
+  say: (words) => terminal.say(printable(words)),
+});
 
 export async function withCluster<T>(
   { options, terminal }: Invocation,
@@ -185,13 +191,8 @@ export async function withCluster<T>(
   const { url, token, fetch = defaultEnvironment.fetch } = options;
   const urls = urlsOf(url);
   try {
-    const patience = {
-      world,
-      pause: (ms: number) => terminal.pause(ms),
-      say: (words: string) => terminal.say(printable(words)),
-    };
     const nodes = connect(urls, { token, fetch: unlessLeaving(fetch, urls) });
-    return await work(await reachCluster(nodes, patience));
+    return await work(await reachCluster(nodes, patienceOf(terminal)));
   } catch (thrown) {
     if (thrown instanceof RivuletError) throw unreachable(urls.join(", "), thrown);
     throw thrown instanceof Fault ? new Failure(printable(thrown.message)) : thrown;

@@ -63,3 +63,15 @@ test("prune() goes on behind an object that cannot be deleted, and then names it
   expect(await prune(archive, { before: time, isDryRun: false }).catch(String)).toContain("locked");
   expect([...left]).toEqual(["a"]);
 });
+
+test.each([time, null])(
+  "and so it does where only the summary is whole (until %p)",
+  async (until) => {
+    const archive = archiveOf("ooo");
+    archive.manifest = (number) => archiveOf("oo?").manifest(number);
+    const refusal = await findBackup(archive, until).then(() => "", String);
+    expect(refusal).toEndWith(
+      `3 is damaged. For the backup before it: --until ${new Date(2).toISOString()}`,
+    );
+  },
+);
