@@ -18,14 +18,16 @@ export async function findBackup(archive: Archive, time: number | null): Promise
   const until = time ?? Infinity;
   /** Of the next newer one, which may have been taken by then too. */
   let damage: Fault | null = null;
+  /** Its summary says so. Then a later date of an older one, from a clock that was ahead, does not excuse it. */
+  let isMeant = false;
   for (const number of (await numbersIn(archive)).toReversed()) {
     const summary = await archive.summary(number).catch(damageOf);
     if (summary instanceof Fault) damage = summary;
-    else if (summary.takenAt > until) damage = null;
+    else if (summary.takenAt > until && !isMeant) damage = null;
     else if (damage === null || summary.takenAt === until) {
       const manifest = await archive.manifest(number).catch(damageOf);
       if (!(manifest instanceof Fault)) return manifest;
-      damage = manifest;
+      [damage, isMeant] = [manifest, true];
     } else {
       const detail = `${damage.message}. For the backup before it: --until ${new Date(summary.takenAt).toISOString()}`;
       throw new Fault("storage_damaged", detail);

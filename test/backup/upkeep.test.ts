@@ -75,3 +75,11 @@ test.each([time, null])(
     );
   },
 );
+
+test("also if the one before it was dated by a clock that was ahead", async () => {
+  const archive = archiveOf("oyo");
+  archive.manifest = (number) => archiveOf("oy?").manifest(number);
+  const refusal = await findBackup(archive, time).then(() => "", String);
+  expect(refusal).toEndWith(`--until ${new Date(time + 2).toISOString()}`);
+  expect((await findBackup(archive, time + 2)).number).toBe(2);
+});
