@@ -237,3 +237,24 @@ test("a page of decoded records ends where the log did at its first read, not af
   });
   expect(await own.values()).toEqual([0, 1]);
 }, 30_000);
+
+test("a request that outlives its instance takes no records from a new one of that name", async () => {
+  await cluster.createTopic("reborn");
+  const partitions = [{ topic: "reborn", partition: 0 }];
+  async function made() {
+    const own = await instance("reborn", { name: "one", "auto.commit.enable": false });
+    await own.ask("POST /assignments", { partitions });
+    return own;
+  }
+  const former = await made();
+  await former.values("timeout=0");
+  const found = spyOn(Consumer.prototype, "standingOf");
+  // Its caller has given it up, and the node has not heard of that.
+  const forgotten = former.ask("GET /records?timeout=20000");
+  await until("the request waits", async () => found.mock.calls.length > 0);
+  await former.ask("DELETE ");
+  const own = await made();
+  await produce("reborn", 1);
+  expect((await forgotten).status).toBe(404);
+  expect(await own.values()).toEqual([1]);
+}, 30_000);

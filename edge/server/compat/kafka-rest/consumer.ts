@@ -18,6 +18,7 @@ import { forCaller } from "../../leaving.ts";
 import type { RouteContext } from "../../route-context.ts";
 import {
   instanceLimits,
+  lifeOf,
   placeOf,
   type Instance,
   type InstanceName,
@@ -58,6 +59,8 @@ export class Consumer {
   readonly #name: InstanceName;
   /** Of the revision that this request has read or written last. It orders the instance's commits. */
   #place: number | null = null;
+  /** Of the instance that this request got first; undefined: none yet. */
+  #life: string | null | undefined;
 
   constructor(http: RouteContext, api: InstanceName["api"], name: string) {
     const { nameCharsMax } = instanceLimits;
@@ -99,9 +102,14 @@ export class Consumer {
     }
   }
 
+  /** Never one that was made anew since this request got it: its caller may be long gone, and would take the new one's records. */
   async get(): Promise<StoredInstance> {
     const found = await this.find();
-    if (found !== undefined) return found;
+    if (found !== undefined) {
+      const life = lifeOf(found);
+      if (this.#life === undefined) this.#life = life;
+      if (life === null || life === this.#life) return found;
+    }
     const { name, group } = this.#name;
     const detail = `Consumer instance not found: you have no ${name} in group ${group}. One that is not used expires`;
     throw new Fault("resource_not_found", detail);

@@ -60,7 +60,7 @@ export interface Instance extends InstanceName {
 }
 
 export interface StoredInstance extends Instance {
-  /** See placeOf(). */
+  /** See placeOf() and lifeOf(). */
   readonly revision: string;
   /** Ms since the epoch. */
   readonly expiresAt: number;
@@ -127,9 +127,11 @@ export class Instances {
     if (this.#broker.topics.named(instancesTopic) === null)
       granted(this.#broker.levels.refusal("consumer instances", level));
     const next = Buffer.from(this.#world.randomBytes(9)).toString("base64url");
+    const life = revision === null ? next : lifeOf({ revision });
+    const rest = life === null ? next : `${next}.${life}`;
     const stored = await this.#change(instance, (current, offset) =>
       (current?.revision ?? null) === revision
-        ? { ...instance, revision: `${offset}.${next}`, expiresAt: this.#endOf(instance) }
+        ? { ...instance, revision: `${offset}.${rest}`, expiresAt: this.#endOf(instance) }
         : undefined,
     );
     return stored ?? undefined;
@@ -246,6 +248,10 @@ export class Instances {
 /** Higher for each later revision under one name; null: an older version has written it. */
 export const placeOf = ({ revision }: StoredInstance): number | null =>
   revision.includes(".") ? Number.parseInt(revision, 10) : null;
+
+/** The same from an instance's making to its end; null: an older version has written it since. */
+export const lifeOf = ({ revision }: Pick<StoredInstance, "revision">): string | null =>
+  revision.split(".").at(2) ?? null;
 
 const keyOf = ({ api, owner, group, name }: InstanceName): string =>
   JSON.stringify([api, owner, group, name]);
