@@ -5,15 +5,19 @@
 // Promise: the sizes and line ends are held to the letter, but for blanks behind a size, which some devices pad; a size line and all trailers have 4 KB at the most; trailers are
 // passed over. Bytes are given out as views of what came in.
 
+import { joinBytes } from "../../src/bytes/join.ts";
+
 const lineBytesMax = 4_096;
 /** Size lines and line ends that one call reads: under half a millisecond. */
 const framingBytesMax = 4_096;
+const none = new Uint8Array(0);
 
 type Stage = "size" | "data" | "data end" | "trailers" | "over";
 
 export class ChunkedDecoder {
   #stage: Stage = "size";
-  #line = "";
+  /** Of a line that is not whole. A text that was put together letter by letter would take 30 bytes for each. */
+  #begun: Uint8Array = none;
   #trailerBytes = 0;
   #left = 0;
 
@@ -37,13 +41,18 @@ export class ChunkedDecoder {
       }
       const end = bytes.indexOf(0x0a, at);
       const stop = end < 0 ? bytes.length : end + 1;
-      if (this.#line.length + stop - at > lineBytesMax) return -1;
-      for (let i = at; i < stop; i++) this.#line += String.fromCharCode(bytes[i]);
+      if (this.#begun.length + stop - at > lineBytesMax) return -1;
+      if (end < 0) {
+        this.#begun = joinBytes([this.#begun, bytes.subarray(at)]);
+        return stop;
+      }
+      let line = "";
+      for (const byte of this.#begun) line += String.fromCharCode(byte);
+      for (let i = at; i < stop; i++) line += String.fromCharCode(bytes[i]);
+      this.#begun = none;
       framingBytes += stop - at;
       at = stop;
-      if (end < 0) break;
-      if (!this.#line.endsWith("\r\n") || !this.#understand(this.#line.slice(0, -2))) return -1;
-      this.#line = "";
+      if (!line.endsWith("\r\n") || !this.#understand(line.slice(0, -2))) return -1;
     }
     return at;
   }

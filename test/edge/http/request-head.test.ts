@@ -1,3 +1,4 @@
+import { heapStats } from "bun:jsc";
 import { describe, expect, test } from "bun:test";
 import * as fc from "fast-check";
 import { ChunkedDecoder } from "../../../edge/http/chunked.ts";
@@ -98,6 +99,14 @@ describe("ChunkedDecoder", () => {
         expect(decode(pieces)).toEqual({ text: "hello, world!!!", rest: 4, over: true });
       }),
     );
+  });
+
+  test("keeps little more than the bytes of a line that is not whole", () => {
+    const heapBytes = (): number => (Bun.gc(true), heapStats().heapSize);
+    const [line, before] = [bytes(`1;${"a".repeat(4_000)}`), heapBytes()];
+    const decoders = Array.from({ length: 200 }, () => new ChunkedDecoder());
+    for (const decoder of decoders) decoder.take(line, () => undefined);
+    expect((heapBytes() - before) / decoders.length).toBeLessThan(4 * line.length);
   });
 
   test.each([
