@@ -129,3 +129,8 @@ test("the names of a WITH hold within it alone, and are not copied for each subq
   expect(planPull(query, { sources: new Map() } as never)?.views).toEqual(["V", "B"]);
   expect(add.mock.calls.length).toBeLessThan(500);
 });
+
+test("a row of /inserts-stream that is not whole counts as held for its caller", async () => {
+  const body = `{"target":"orders"}\n{"total":1${" ".repeat(50_000)}}`;
+  expect(await keptBy(() => ksql("inserts-stream", body))).toBeGreaterThan(50_000);
+}, 60_000);

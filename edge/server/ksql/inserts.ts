@@ -108,11 +108,15 @@ function jsonOf(line: string): unknown {
   }
 }
 
+/** What a piece takes beside its characters: a caller may send them one by one. */
+const pieceCostBytes = 64;
+
 /** The whole lines that have come, never none, about `scriptCharsMax` characters at a time. */
 async function* linesOf(call: RouteContext): AsyncGenerator<string[]> {
   call.context.place.stepAside(call.context.request.signal);
   const decoder = new TextDecoder("utf-8", { fatal: true });
   let rest = "";
+  let keptBytes = 0;
   for (let isLast = false; !isLast;) {
     const chunk = await readPiece(call);
     isLast = !chunk;
@@ -122,7 +126,11 @@ async function* linesOf(call: RouteContext): AsyncGenerator<string[]> {
       throw new Fault("invalid_request", "The body is not UTF-8");
     }
     // Else a row that comes byte by byte would be searched again for each.
-    if (chunk?.includes(10) === false && rest.length <= scriptCharsMax) continue;
+    const isWithinRow = chunk?.includes(10) === false && rest.length <= scriptCharsMax;
+    // What is left of a text keeps all of it.
+    keptBytes = isWithinRow ? keptBytes + 2 * chunk.length + pieceCostBytes : 2 * rest.length;
+    call.context.request.body?.keep(keptBytes);
+    if (isWithinRow) continue;
     for (
       let end = rest.lastIndexOf("\n", scriptCharsMax);
       end >= 0;
