@@ -7,6 +7,8 @@ import { parseHead } from "../../../edge/http/request-head.ts";
 const head = (...lines: string[]) =>
   parseHead(["GET /a?b=%2F HTTP/1.1", "Host: x", ...lines].join("\r\n"));
 
+const heapBytes = (): number => (Bun.gc(true), heapStats().heapSize);
+
 describe("parseHead()", () => {
   test("gives names in lower case, values without white space around them, and joins what came twice", () => {
     expect(head("X-A:  1 \t", "x-a:2", "Cookie: a", "Cookie: b", "Empty:")).toMatchObject({
@@ -102,7 +104,6 @@ describe("ChunkedDecoder", () => {
   });
 
   test("keeps little more than the bytes of a line that is not whole", () => {
-    const heapBytes = (): number => (Bun.gc(true), heapStats().heapSize);
     const [line, before] = [bytes(`1;${"a".repeat(4_000)}`), heapBytes()];
     const decoders = Array.from({ length: 200 }, () => new ChunkedDecoder());
     for (const decoder of decoders) decoder.take(line, () => undefined);
