@@ -9,6 +9,7 @@ import {
   configsState,
   configuredGroups,
   groupIds,
+  groupState,
   shareState,
   type ConsumerState,
 } from "./group-state.ts";
@@ -131,7 +132,9 @@ export function countUsage(
   const names = new Set([...groupIds(states), ...configuredGroups(states), ...classic.keys()]);
   for (const { key } of pendingOffsets(states)) names.add(key.group);
   const stored = sumOf(states.keys(), (key) => stateBytes(states.get(key), topics));
-  const members = sumOf(classic.values(), classicGroupBytes) + sumOf(heard.keys(), sessionBytes);
+  const members =
+    sumOf(classic, ([id, group]) => classicGroupBytes(group, groupState(states, id))) +
+    sumOf(heard.keys(), sessionBytes);
   return { groups: names.size, bytes: sumOf(names, textBytes) + stored + members };
 }
 

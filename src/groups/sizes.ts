@@ -6,7 +6,13 @@ import { int32At } from "../bytes/big-endian.ts";
 import { charBytes } from "../coordinator/char-bytes.ts";
 import type { ClassicGroup, ClassicMember } from "./classic/classic-group.ts";
 import { subscriptionsOf } from "./consumer/subscriptions.ts";
-import type { ConfigsState, ConsumerState, GroupState, MemberState } from "./group-state.ts";
+import type {
+  ConfigsState,
+  ConsumerState,
+  GroupState,
+  MemberState,
+  TopicPartitions,
+} from "./group-state.ts";
 import type { ClassicProtocol } from "./requests.ts";
 import type { ShareMember } from "./share/share-state.ts";
 import { perShard } from "./shared-map.ts";
@@ -21,7 +27,7 @@ const assignedBytes = 24;
 /** Beside the characters of a name: an empty one is not free. */
 const nameBytes = 16;
 
-/** The members of a classic group count as its leader has them in memory (classicGroupBytes). */
+/** The members of a classic group are left to classicGroupBytes(). */
 export function stateBytes(state: GroupState | undefined, topics: Topics): number {
   if (state?.type === "configs") return configsBytes(state.configs);
   if (state?.type === "consumer") return consumerGroupBytes(state, topics);
@@ -43,9 +49,16 @@ function consumerGroupBytes(state: ConsumerState, topics: Topics): number {
 }
 
 export const saidBytes = sumOfMembers(consumerMemberBytes);
-const givenBytes = sumOfMembers(({ target }) =>
-  sumOf(target, ({ partitions }) => assignedTopicBytes(partitions.length)),
+const givenBytes = sumOfMembers(({ target }) => partitionsBytes(target));
+const heldBytes = sumOfMembers(
+  ({ current }) =>
+    partitionsBytes(current.assignedPartitions) +
+    partitionsBytes(current.partitionsPendingRevocation),
 );
+
+function partitionsBytes(of: TopicPartitions): number {
+  return sumOf(of, ({ partitions }) => assignedTopicBytes(partitions.length));
+}
 
 function sumOfMembers(sizeOf: (member: MemberState) => number) {
   const sums = perShard<MemberState, number>((shard) => sumOf(shard.values(), sizeOf));
@@ -53,11 +66,11 @@ function sumOfMembers(sizeOf: (member: MemberState) => number) {
 }
 
 /** Of a consumer group's partitions, as soon as they are wanted: they are assigned later, when nobody can be refused. Each who
- *  wants a topic may get a part of it. Cost: a walk over the subscriptions. */
+ *  wants a topic may get a part of it, and may take weeks to give it up. Cost: a walk over the subscriptions. */
 export function targetBytes(group: ConsumerState, topics: Topics): number {
   const { patterns } = group;
   const [readers, searchers] = [new Map<string, number>(), new Map<string, number>()];
-  const assigned = givenBytes(group);
+  const assigned = Math.max(givenBytes(group), heldBytes(group));
   for (const { metadata, count } of subscriptionsOf(group)) {
     for (const name of metadata.subscribedTopicNames) add(readers, name, count);
     add(searchers, metadata.subscribedTopicRegex ?? "", count);
@@ -85,8 +98,17 @@ export function configsBytes(configs: ConfigsState["configs"]): number {
   return sumOf(configs, ({ name, value }) => namesBytes([name, value]));
 }
 
-export function classicGroupBytes({ members }: ClassicGroup): number {
-  return sumOf(members.values(), (one) => classicMemberBytes(one) + one.assignment.length);
+/** The members of the last completed rebalance stay in `stored` for as long as the present ones put off the next. */
+export function classicGroupBytes(
+  { members }: ClassicGroup,
+  stored: GroupState | undefined,
+): number {
+  const written = sumOf(stored?.type === "classic" ? stored.value.members : [], (one) => {
+    const said = classicMemberBytes({ ...one, instanceId: one.groupInstanceId });
+    return said + subscriptionBytes(one.subscription) + one.assignment.length;
+  });
+  const present = sumOf(members.values(), (one) => classicMemberBytes(one) + one.assignment.length);
+  return Math.max(written, present);
 }
 
 export function classicMemberBytes(

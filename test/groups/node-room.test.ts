@@ -105,6 +105,36 @@ test.each([{ topics: ["wide"] }, { pattern: "w.*" }])(
   },
 );
 
+test("partitions take room until their member has given them up", () => {
+  const club = new Club({ wide: 400 }, {}, new NodeRoom({ sharedBytes: 20_000 }));
+  const wide = { ...joiner, topics: ["wide"], rebalanceTimeoutMs: 60_000 };
+  const { memberEpoch } = club.now("consumerHeartbeat", wide);
+  const join = () => {
+    club.trial.pass(2_000);
+    return club.refused("consumerHeartbeat", { ...wide, groupId: "other" });
+  };
+  club.now("consumerHeartbeat", { memberId: "m", memberEpoch, topics: [] });
+  expect(join()).toBe(full);
+  club.now("consumerHeartbeat", { memberId: "m", memberEpoch, owned: [] });
+  expect(join()).toBeUndefined();
+});
+
+test("what a classic group has written takes room until its next rebalance is complete", () => {
+  const club = new Club({}, {}, new NodeRoom({ sharedBytes: 20_000 }));
+  const protocols = [{ name: "range", metadata: new Uint8Array(10_000) }];
+  const join = () => {
+    club.trial.pass(2_000);
+    return club.refused("joinGroup", { groupId: "other", protocols });
+  };
+  club.ask("joinGroup", { protocols });
+  club.trial.pass(500);
+  club.now("syncGroup", { memberId: "new", generation: 1 });
+  club.now("joinGroup", { memberId: "new" });
+  expect(join()).toBe(full);
+  club.now("syncGroup", { memberId: "new", generation: 2 });
+  expect(join()).toBeUndefined();
+});
+
 test.each([
   ["names", (topics: string[]) => ({ topics })],
   ["a pattern", () => ({ pattern: "t.*" })],
