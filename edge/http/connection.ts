@@ -25,6 +25,7 @@ import type { Answering, HttpAnswer, HttpRequest, LiveBody, LiveSource } from ".
 import { Outbox } from "./outbox.ts";
 import { Pacing, smallBytesMax, type PacingParts } from "./pacing.ts";
 import {
+  bytesOfFields,
   faultOfLineEnds,
   headEndOf,
   isKafka,
@@ -376,8 +377,9 @@ export class Connection implements Member {
     if (text === this.#knownText && this.#knownHead !== null) return this.#knownHead;
     const head = parseHead(text);
     if ("status" in head) return head;
-    if (text.length <= smallHeadBytes) [this.#knownText, this.#knownHead] = [text, head];
-    else this.#headBytes = text.length;
+    const bytes = text.length + bytesOfFields(Object.keys(head.headers).length);
+    if (bytes <= smallHeadBytes) [this.#knownText, this.#knownHead] = [text, head];
+    else this.#headBytes = bytes;
     return head;
   }
 

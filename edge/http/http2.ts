@@ -24,7 +24,7 @@ import type {
 } from "./message.ts";
 import { costs } from "../../src/sockets/turn-costs.ts";
 import { budgetOfRead, smallBytesMax } from "./pacing.ts";
-import { percentEncoded } from "./request-head.ts";
+import { bytesOfFields, percentEncoded } from "./request-head.ts";
 
 const streamsMax = 100;
 /** What a stream's caller may send ahead; as much again may wait here. */
@@ -168,7 +168,8 @@ class Exchange implements HttpRequest, HttpBody, Member {
     stream.on("close", () => this.#leave());
     parts.streams.take(this);
     // HPACK makes a head of 64 KB from 20 bytes.
-    const headBytes = Object.entries(headers).join().length;
+    const fields = Object.entries(headers);
+    const headBytes = fields.join().length + bytesOfFields(fields.length);
     if (headBytes > smallHeadBytes) this.#hold("head", headBytes);
   }
 

@@ -164,6 +164,14 @@ function keepsAlive(connection: string | undefined, minor: string): boolean {
   return minor === "0" ? wishes.includes("keep-alive") : !wishes.includes("close");
 }
 
+/** So many fields are part of what any request takes; each further one takes about so many bytes, however short it is. */
+const [usualFieldsMax, fieldCostBytes] = [48, 128];
+
+/** What a parsed head of so many fields takes beside its text. */
+export function bytesOfFields(count: number): number {
+  return Math.max(0, count - usualFieldsMax) * fieldCostBytes;
+}
+
 /** A Kafka client begins with a length below 64 KiB and an API key below 256. */
 export function isKafka(input: Uint8Array): boolean {
   return input[0] === 0 && input[1] === 0 && (input[4] ?? 0) === 0;

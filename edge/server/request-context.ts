@@ -5,6 +5,7 @@ import type { Span } from "../../src/monitoring/tracer.ts";
 import { Place } from "../../src/sockets/under-way.ts";
 import { headerNames } from "../contract/names.ts";
 import type { HeaderTable, HttpRequest } from "../http/message.ts";
+import { bytesOfFields } from "../http/request-head.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
 import type { Services } from "./services.ts";
 import type { StepKind } from "./steps.ts";
@@ -79,9 +80,12 @@ export const sentBytesOf = (context: RequestContext): number =>
   headBytesOf(context) + Number(context.headers["content-length"] ?? 0);
 
 export function headBytesOf({ request, headers }: RequestContext): number {
-  let bytes = request.target.length;
-  for (const name in headers) bytes += name.length + headers[name].length;
-  return bytes;
+  let [bytes, fields] = [request.target.length, 0];
+  for (const name in headers) {
+    bytes += name.length + headers[name].length;
+    fields += 1;
+  }
+  return bytes + bytesOfFields(fields);
 }
 
 /** What it had a turn for is done. Idempotent. */

@@ -70,6 +70,23 @@ describe.each(runtimes)("on %s", (_, bind) => {
   });
 
   describe("a connection", () => {
+    test.each([200, 2_000])(
+      "is counted for what a head of %d short fields takes",
+      async (count) => {
+        const asked: HttpRequest[] = [];
+        const answer = (request: HttpRequest) => (
+          asked.push(request),
+          new Promise<never>(() => {})
+        );
+        listen(answer, { heldBytesMax: 150 * count });
+        const fields = Array.from({ length: count }, (_, i) => `f${i}:\r\n`).join("");
+        for (const client of [line(), line()])
+          client.send(`GET / HTTP/1.1\r\nHost: x\r\n${fields}\r\n`);
+        await until(() => asked.length === 2, "both requests");
+        await until(() => asked.some(({ signal }) => signal.aborted), "room to be made");
+      },
+    );
+
     test("on which requests are sent ahead answers each of them in their order", async () => {
       listen(echo);
       const client = line();
