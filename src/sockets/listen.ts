@@ -154,6 +154,7 @@ function listenAt(server: Server, { hostname, port }: Place, world: World): Prom
 }
 
 function follow(socket: Socket, events: SocketEvents<Listener>, secured?: Secured): void {
+  keepOneRead(socket);
   const wire = new NodeWire(socket, secured);
   const connection = events.open(wire);
   socket.on("data", (wire.onData = (bytes) => connection.data(bytes)));
@@ -164,6 +165,12 @@ function follow(socket: Socket, events: SocketEvents<Listener>, secured?: Secure
   socket.on("close", () => events.closed(connection));
   // close follows.
   socket.on("error", () => undefined);
+}
+
+/** A paused socket would read on for 64 KB, which nobody counts, and keep an array for each read: 6 MB if the bytes come one by
+ *  one. The public option would lessen what may be written too. */
+function keepOneRead(socket: Socket): void {
+  (Reflect.get(socket, "_readableState") as { highWaterMark: number }).highWaterMark = 1;
 }
 
 /** The runtime keeps all that it is given: more than this at once would escape whoever counts what is unsent. */
