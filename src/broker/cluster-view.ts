@@ -238,6 +238,14 @@ export class ClusterView {
     return { leader: nodeId, term: role.term, joint: members.joint, members: told, lastIndex };
   }
 
+  /** Why this node is cut off though it knows the controller's leader: it only hears that one; null: it is not. */
+  unheardReason(): string | null {
+    const { controller, reachable } = this.#parts;
+    if (controller.reachesLeader || !this.isInMinority()) return null;
+    const away = new Set(this.#controllerVoters.filter((nodeId) => !reachable(nodeId)));
+    return `node ${controller.leaderId} leads the controller, but this node reaches neither it nor a majority (no connection to node ${[...away].sort((a, b) => a - b).join(" and ")})`;
+  }
+
   /** Why the controller commits nothing though it has a leader, whom the heartbeats of stuck nodes keep in office; null: it can. */
   noMajorityReason(): string | null {
     const { host, reachable } = this.#parts;

@@ -329,7 +329,7 @@ export class LocalBroker implements Broker {
       host.unfit;
     if (reason !== null) return reason;
     if (controller.ready && !this.cluster.isRemoved())
-      return this.#parts.cluster.noMajorityReason();
+      return this.#parts.cluster.unheardReason() ?? this.#parts.cluster.noMajorityReason();
     // Nobody else would: the next command may be far away.
     controller.recover();
     return this.#parts.disconnectReason() ?? this.#parts.cluster.noLeaderReason(fullPeers(host));
