@@ -53,7 +53,7 @@ export function DeleteVersion({
   return (
     <ActionDialog
       title="Delete version"
-      effect={`Soft-deletes version ${version} of ${subject}. Its records can still be read; a topic that validates takes no more of them.`}
+      effect={`Soft-deletes version ${version} of ${subject}. Its records can still be read; a topic that validates refuses new ones, though another node may take its first few.`}
       confirm={subject}
       request={{ method: "DELETE", path: registryPath(["subjects", subject, "versions", version]) }}
       done={() => ({
