@@ -8,6 +8,7 @@
 import { unreachable } from "../../src/assert.ts";
 import { nearestName } from "../../src/cluster/nearest-name.ts";
 import type { JsonType, Schema } from "../contract/json-schema.ts";
+import { isObject } from "../../src/parsed-json.ts";
 
 /** Behind this many faults of one object or list its other members are not looked at. */
 const faultsMax = 20;
@@ -65,10 +66,6 @@ function isOfType(type: JsonType, value: unknown): boolean {
     default:
       return unreachable(type);
   }
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function numberFaults(schema: Schema, value: number, place: string): string[] {

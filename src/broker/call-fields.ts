@@ -6,6 +6,7 @@
 // are passed over. Left to others: the bytes of heads (transport).
 
 import { Fault } from "../errors.ts";
+import { isObject } from "../parsed-json.ts";
 
 export type Reader<T> = (value: unknown, name: string) => T;
 type Fields = Readonly<Record<string, unknown>>;
@@ -24,7 +25,7 @@ export function shape<T extends object>(readers: {
 }
 
 export function fieldsOf(head: unknown): Fields {
-  if (typeof head === "object" && head !== null && !Array.isArray(head)) return head as Fields;
+  if (isObject(head)) return head;
   throw unreadable("an object is wanted");
 }
 

@@ -7,9 +7,10 @@
 // Promise: a refusal that may pass is counted and waited out; any other ends the phase with its words.
 
 import { EventParser, type ServerEvent } from "../../edge/client/event-parser.ts";
+import { isObject } from "../parsed-json.ts";
 import { benchBounds, type PhaseName } from "./bench-plan.ts";
 import type { PhaseRun } from "./bench-run.ts";
-import { describeProblem, isObject, Unreachable } from "./client.ts";
+import { describeProblem, Unreachable } from "./client.ts";
 import { Failure } from "./failure.ts";
 
 /** After a refusal that may pass, ms. */

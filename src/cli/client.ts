@@ -10,6 +10,7 @@ import { climbingFault } from "../../edge/contract/climbing-path.ts";
 import { Fault } from "../errors.ts";
 import type { Options } from "../options/table.ts";
 import { systemWorld, within, type World } from "../world.ts";
+import { isObject, jsonOrNull } from "../parsed-json.ts";
 import { Failure } from "./failure.ts";
 
 /** One answer; `json` is null when the body is none. */
@@ -68,7 +69,7 @@ export class Client {
     const text = await response.text().catch((fault: unknown) => {
       throw unreachable(this.#base, fault);
     });
-    const json = parseJson(text);
+    const json = jsonOrNull(text);
     const accepted = response.ok || ask.accept?.includes(response.status) === true;
     if (accepted) return { status: response.status, headers: response.headers, json };
     const problem = describeProblem(response.status, json, this.#base);
@@ -117,7 +118,7 @@ export function unlessLeaving(fetch: Fetch, urls: readonly string[]): Fetch {
   if (urls.length === 1) return fetch;
   return async (url, init) => {
     const response = await fetch(url, init);
-    const problem = response.status === 503 ? parseJson(await response.clone().text()) : null;
+    const problem = response.status === 503 ? jsonOrNull(await response.clone().text()) : null;
     if (isObject(problem) && sendsAway(problem.code) && problem.sideEffects === "none")
       throw new RivuletError(String(problem.detail), { code: problem.code, retryable: true });
     return response;
@@ -202,19 +203,6 @@ export function describeProblem(status: number, json: unknown, base: string): st
 
 const credentialHint =
   "Give a key by RIVULET_TOKEN or --token-file FILE. On the node's machine: --token-file DIR/local.key, in its data folder";
-
-export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
-/** null: it is none. */
-export function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
-}
 
 const hints = {
   noNode:

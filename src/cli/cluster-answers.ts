@@ -5,7 +5,8 @@ import type { Maintenance } from "../cluster/commands.ts";
 import type { MaintenanceStatus } from "../cluster/membership.ts";
 import { isInternalTopic } from "../cluster/topic-names.ts";
 import { abortAfter, type World } from "../world.ts";
-import { Client, isObject, type Ask, type Target } from "./client.ts";
+import { isObject } from "../parsed-json.ts";
+import { Client, type Ask, type Target } from "./client.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 
 export interface NodeRow {

@@ -6,8 +6,9 @@
 
 import { isInternalTopic } from "../cluster/topic-names.ts";
 import { systemWorld } from "../world.ts";
+import { isObject } from "../parsed-json.ts";
 import { byteText, tableLines, timeText } from "./format.ts";
-import { Client, describeProblem, isObject } from "./client.ts";
+import { Client, describeProblem } from "./client.ts";
 import { addingCommand, internalLast, partitionName } from "./cluster-answers.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";

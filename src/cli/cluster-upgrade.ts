@@ -3,8 +3,9 @@
 // Left to others: when the level may rise (cluster/committed-level.ts), restarts (rolling-restart.ts).
 
 import { systemWorld } from "../world.ts";
+import { isObject } from "../parsed-json.ts";
 import { timeText } from "./format.ts";
-import { Client, isObject, type Target } from "./client.ts";
+import { Client, type Target } from "./client.ts";
 import {
   ClusterClient,
   nodeIdOf,

@@ -4,7 +4,7 @@ import { missingRegions } from "../cluster/regions.ts";
 import { regionsOf } from "../../edge/client/region-view.ts";
 import { systemWorld } from "../world.ts";
 import { tableLines, timeText } from "./format.ts";
-import { Client, describeProblem, isObject } from "./client.ts";
+import { Client, describeProblem } from "./client.ts";
 import {
   addingCommand,
   ClusterClient,
@@ -19,6 +19,7 @@ import {
   type PartitionRow,
 } from "./cluster-answers.ts";
 import { limits } from "../limits.ts";
+import { isObject } from "../parsed-json.ts";
 import type { Invocation } from "./commands.ts";
 import { levelText } from "./cluster-upgrade.ts";
 import { Failure, WrongUsage } from "./failure.ts";

@@ -18,6 +18,7 @@ import { parseBrokerSetting } from "../cluster/broker-settings.ts";
 import { nearestName } from "../cluster/nearest-name.ts";
 import type { Option } from "../options/option.ts";
 import { optionTable, type FileLayer, type FileValue, type OptionFault } from "../options/table.ts";
+import { isObject } from "../parsed-json.ts";
 
 /** A config file is a page of text; what is larger was named by mistake. */
 const fileBytesMax = 1_000_000;
@@ -171,9 +172,7 @@ function bare(key: string): string {
 }
 
 function isTable(value: unknown): value is Table {
-  return (
-    typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Date)
-  );
+  return isObject(value) && !(value instanceof Date);
 }
 
 function isText(value: unknown): value is string {

@@ -3,7 +3,8 @@
 import type { LogLine, TaskStatus } from "../jobs/job.ts";
 import { parseExact } from "../registry/exact-json.ts";
 import { word } from "../shell-word.ts";
-import { Client, isObject, segment, type Ask } from "./client.ts";
+import { isObject } from "../parsed-json.ts";
+import { Client, segment, type Ask } from "./client.ts";
 import type { Invocation, Run } from "./commands.ts";
 import { Failure, reasonOf, WrongUsage } from "./failure.ts";
 import { tableLines } from "./format.ts";

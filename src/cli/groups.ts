@@ -2,8 +2,9 @@
 
 import type { GroupView } from "../../edge/client/group-view.ts";
 import { parseZonedTime } from "../iso-time.ts";
+import { isObject } from "../parsed-json.ts";
 import type { Invocation } from "./commands.ts";
-import { Client, isObject, segment } from "./client.ts";
+import { Client, segment } from "./client.ts";
 import { WrongUsage } from "./failure.ts";
 import { escapeCell, tableLines, timeText, waitingText } from "./format.ts";
 import { print } from "./outcome.ts";

@@ -3,7 +3,8 @@
 // Promise: a node that does not answer costs seconds, and is told of with the reason.
 
 import { abortAfter, systemWorld } from "../world.ts";
-import { Client, describeProblem, isObject, parseJson, type Target } from "./client.ts";
+import { isObject, jsonOrNull } from "../parsed-json.ts";
+import { Client, describeProblem, type Target } from "./client.ts";
 import { isLocalKey } from "./credential.ts";
 import { Failure } from "./failure.ts";
 
@@ -66,7 +67,7 @@ export async function askAt(target: Target | null, path: string): Promise<Told> 
     const headers = path.startsWith("/v1/cluster") ? local : {};
     const response = await new Client(target).send(path, { headers, signal: late.signal });
     const [{ status }, text] = [response, await response.text()];
-    const json = parseJson(text);
+    const json = jsonOrNull(text);
     const isAnswer = response.ok || (path === "/readyz" && status === 503);
     if (isAnswer && (path === "/metrics" || isObject(json))) return { ok: true, text };
     return { ok: false, why: describeProblem(status, json, target.url) };

@@ -10,11 +10,11 @@
 import { errorOfAnswer, type RivuletError } from "../../edge/client/errors.ts";
 import { headerNames } from "../../edge/contract/names.ts";
 import { systemWorld } from "../world.ts";
+import { isObject } from "../parsed-json.ts";
 import {
   Client,
   describeProblem,
   everyRefusal,
-  isObject,
   segment,
   Unreachable,
   type Answer,

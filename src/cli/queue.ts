@@ -4,7 +4,8 @@ import { Buffer } from "node:buffer";
 import { decoding } from "../../edge/client/reading.ts";
 import { plural } from "../plural.ts";
 import { portions } from "../portions.ts";
-import { Client, isObject, parseJson, segment } from "./client.ts";
+import { isObject, jsonOrNull } from "../parsed-json.ts";
+import { Client, segment } from "./client.ts";
 import type { Invocation, Run } from "./commands.ts";
 import { Failure } from "./failure.ts";
 import { tableLines } from "./format.ts";
@@ -92,7 +93,7 @@ async function* leasesIn({ terminal }: Invocation): AsyncGenerator<readonly stri
 
 function leaseIn(line: string): string {
   if (!line.startsWith("{")) return line;
-  const record = parseJson(line);
+  const record = jsonOrNull(line);
   if (isObject(record) && typeof record.lease === "string") return record.lease;
   throw new Failure(`This line names no lease: ${line.slice(0, 80)}`);
 }

@@ -1,15 +1,8 @@
 // A schema registry as the commands see it: Confluent's API, with its refusals as Failures in sentences.
 
 import { reasonsIn, type SchemaVersion } from "../../edge/contract/schema-text.ts";
-import {
-  Client,
-  describeProblem,
-  everyRefusal,
-  isObject,
-  segment,
-  type Ask,
-  type Target,
-} from "./client.ts";
+import { isObject } from "../parsed-json.ts";
+import { Client, describeProblem, everyRefusal, segment, type Ask, type Target } from "./client.ts";
 import { Failure } from "./failure.ts";
 
 const pageItems = 500;

@@ -1,7 +1,7 @@
 // A schema as a person hands it to a command, made into the body of a request to the registry.
 
 import type { SchemaVersion } from "../../edge/contract/schema-text.ts";
-import { isObject } from "./client.ts";
+import { isObject } from "../parsed-json.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, reasonOf, WrongUsage } from "./failure.ts";
 import { SchemaClient } from "./schema-client.ts";

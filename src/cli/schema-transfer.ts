@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { referredSubject, type SchemaVersion } from "../../edge/contract/schema-text.ts";
 import { plural } from "../plural.ts";
-import { isObject, parseJson } from "./client.ts";
+import { isObject, jsonOrNull } from "../parsed-json.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure } from "./failure.ts";
 import { SchemaClient, settingPath, versionsPath } from "./schema-client.ts";
@@ -135,7 +135,7 @@ function referencesFirst(versions: readonly SchemaVersion[]): SchemaVersion[] {
 
 function parseLine(text: string, index: number): (Version | Settings)[] {
   if (text.trim() === "") return [];
-  const line = parseJson(text);
+  const line = jsonOrNull(text);
   if (isObject(line) && "subject" in line) return [line as unknown as Version | Settings];
   throw new Failure(`Line ${index + 1} is not a line of rivulet schema export`);
 }

@@ -1,8 +1,9 @@
 // rivulet status: what a node says of itself; --watch is another command behind the same word (watch.ts).
 
 import { readPage } from "../monitoring/samples.ts";
+import { isObject } from "../parsed-json.ts";
 import { byteText } from "./format.ts";
-import { Client, isObject } from "./client.ts";
+import { Client } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 
 /** Numbers of /metrics that tell a person something, and what to call them; by their names in --json. */

@@ -1,9 +1,10 @@
 // rivulet topics: list, create, describe, alter, delete.
 
 import { plural } from "../plural.ts";
+import { isObject } from "../parsed-json.ts";
 import type { Invocation } from "./commands.ts";
 import { tableLines } from "./format.ts";
-import { Client, isObject, segment } from "./client.ts";
+import { Client, segment } from "./client.ts";
 import { WrongUsage } from "./failure.ts";
 import { nameValues } from "./name-value.ts";
 import { print, tell } from "./outcome.ts";

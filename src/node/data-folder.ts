@@ -37,6 +37,7 @@ import { crc32c } from "../bytes/crc32c.ts";
 import { Fault } from "../errors.ts";
 import { throwUnlessAbsent } from "../file-presence.ts";
 import { syncFolder } from "../journal/file-sync.ts";
+import { jsonOrNull } from "../parsed-json.ts";
 
 /** The newest format. A folder is written in the oldest that says everything of it, so that an older Rivulet can still
  *  open what is nothing new to it:
@@ -216,17 +217,8 @@ export function readOrNull(file: string): string | null {
   }
 }
 
-/** null: the text is damaged. */
-export function jsonIn(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
-}
-
 function parse(text: string): Identity | null {
-  const value = jsonIn(text) as Partial<Identity> | null;
+  const value = jsonOrNull(text) as Partial<Identity> | null;
   if (value === null || !isPositive(value.formatVersion)) return null;
   // A newer format may have other fields: the version alone is what every Rivulet understands.
   if (value.formatVersion > formatVersion)

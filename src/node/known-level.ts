@@ -9,13 +9,14 @@ import { join } from "node:path";
 import { Fault } from "../errors.ts";
 import { readHint } from "../file-presence.ts";
 import { firstLevel, misfit, type Level, type Levels } from "../levels.ts";
-import { jsonIn, writeHint } from "./data-folder.ts";
+import { jsonOrNull } from "../parsed-json.ts";
+import { writeHint } from "./data-folder.ts";
 
 const levelFile = (dir: string): string => join(dir, "level.json");
 
 /** What the folder says; the first level where it says nothing. */
 export function readLevel(dir: string): Level {
-  const { level, version } = (jsonIn(readHint(levelFile(dir)) ?? "") ?? {}) as Partial<Level>;
+  const { level, version } = (jsonOrNull(readHint(levelFile(dir)) ?? "") ?? {}) as Partial<Level>;
   const isWhole = Number.isSafeInteger(level) && typeof version === "string";
   return isWhole ? { level: level!, version } : firstLevel;
 }

@@ -8,13 +8,14 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { isPeer } from "../cluster/peer-list.ts";
 import type { Peer } from "../transport/transport.ts";
-import { jsonIn, readOrNull, writeWhole } from "./data-folder.ts";
+import { jsonOrNull } from "../parsed-json.ts";
+import { readOrNull, writeWhole } from "./data-folder.ts";
 
 const peersFile = (dir: string): string => join(dir, "peers.json");
 
 /** The other members as they were known; empty when nothing is. Throws Fault storage_failed. */
 export function readPeers(dir: string): readonly Peer[] {
-  const value = jsonIn(readOrNull(peersFile(dir)) ?? "");
+  const value = jsonOrNull(readOrNull(peersFile(dir)) ?? "");
   return Array.isArray(value) ? value.filter(isPeer) : [];
 }
 

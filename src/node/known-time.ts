@@ -8,7 +8,7 @@ import { join } from "node:path";
 import type { AgreedClockOptions } from "../consensus/liveness/agreed-clock.ts";
 import type { ClockNote } from "../consensus/liveness/clock-readings.ts";
 import { readHint } from "../file-presence.ts";
-import { jsonIn } from "./data-folder.ts";
+import { jsonOrNull } from "../parsed-json.ts";
 import type { Log } from "./logs.ts";
 
 const noteBytes = 256;
@@ -60,6 +60,6 @@ function overwrite(file: string, text: string): void {
 }
 
 function parseTimes(text: string): readonly number[] {
-  const times = jsonIn(text.slice(0, noteBytes));
+  const times = jsonOrNull(text.slice(0, noteBytes));
   return Array.isArray(times) && times.every(Number.isSafeInteger) ? (times as number[]) : [];
 }

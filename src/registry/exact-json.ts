@@ -1,6 +1,7 @@
 // JSON whose numbers keep their digits: a long has 19 of them, a double holds 15.
 
 import { parseAnyNames } from "../bytes/numeric-names.ts";
+import { isObject } from "../parsed-json.ts";
 
 /** A number as it was written. JSON.stringify writes it so again. */
 export interface RawNumber {
@@ -15,7 +16,7 @@ const json = JSON as JSON & {
 export const isRawNumber = (value: unknown): value is RawNumber => json.isRawJSON(value);
 
 export const isJsonObject = (value: unknown): value is Record<string, unknown> =>
-  typeof value === "object" && value !== null && !Array.isArray(value) && !isRawNumber(value);
+  isObject(value) && !isRawNumber(value);
 
 /** JSON.parse, but a number that a double would change becomes what `keep` makes of its text. */
 export function parseExact(

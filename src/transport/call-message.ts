@@ -9,6 +9,7 @@ import { pack } from "msgpackr/pack";
 
 import { codes, Fault, type Refusal } from "../errors.ts";
 import { isCount, itemsOf, unpackFromPeer, unpackFromStranger } from "../bytes/message-pack.ts";
+import { isObject } from "../parsed-json.ts";
 
 const callKinds = ["question", "answer", "fault", "cancel", "lost"] as const;
 
@@ -58,9 +59,6 @@ export function readFault(bytes: Uint8Array): Fault | null {
     return null;
   return new Fault(code as keyof typeof codes, detail, {
     sideEffects: sideEffects === "none" ? "none" : "unknown",
-    members: isRecord(members) ? members : {},
+    members: isObject(members) ? members : {},
   });
 }
-
-const isRecord = (value: unknown): value is Record<string, unknown> =>
-  typeof value === "object" && value !== null && !Array.isArray(value);

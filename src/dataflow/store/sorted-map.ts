@@ -4,6 +4,7 @@
 
 import { countWhile } from "../../binary-search.ts";
 import type { KeyBytes } from "../key-bytes.ts";
+import { portions } from "../../portions.ts";
 
 const pageKeysMax = 256;
 
@@ -34,7 +35,7 @@ export class SortedMap<V> {
 
   /** The entries with `from <= key < end`, ascending. The map must not change meanwhile. */
   *walk(from: KeyBytes, end: KeyBytes): Generator<[KeyBytes, V], undefined> {
-    const pages = (this.#pages ??= pagesOf([...this.#values.keys()].sort()));
+    const pages = (this.#pages ??= portions([...this.#values.keys()].sort(), pageKeysMax));
     this.#credit = pageKeysMax + this.size / 2;
     for (let index = pageFor(pages, from); index < pages.length; index++) {
       const page = pages[index];
@@ -49,11 +50,6 @@ export class SortedMap<V> {
     if (--this.#credit < 0) this.#pages = null;
     if (this.#pages !== null) change(this.#pages, key);
   }
-}
-
-function pagesOf(keys: readonly KeyBytes[]): KeyBytes[][] {
-  const length = Math.ceil(keys.length / pageKeysMax);
-  return Array.from({ length }, (_, n) => keys.slice(n * pageKeysMax, (n + 1) * pageKeysMax));
 }
 
 function insert(pages: KeyBytes[][], key: KeyBytes): void {

@@ -23,6 +23,7 @@ import { ownerFrom } from "../../../../src/security/owners.ts";
 import type { HttpAnswer } from "../../../http/message.ts";
 import { respond } from "../../response-headers.ts";
 import { parseJsonBody, type RouteContext } from "../../route-context.ts";
+import { isObject } from "../../../../src/parsed-json.ts";
 import { bare, demand, rootUrlOf, type Call } from "./call.ts";
 
 type Members = Readonly<Record<string, unknown>>;
@@ -150,7 +151,7 @@ async function membersOf(http: RouteContext): Promise<Members> {
     throw new Rejection("PAYLOAD_TOO_LARGE", `The body may have ${limits.adminBodyBytesMax} bytes`);
   granted(http.lapsed());
   const { value } = granted(parseJsonBody(body));
-  if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as Members;
+  if (isObject(value)) return value;
   throw invalid("The body must be a JSON object");
 }
 
