@@ -8,12 +8,19 @@ import {
 } from "../../edge/contract/schema-text.ts";
 import { plural } from "../plural.ts";
 import { InvalidSchema } from "../registry/format.ts";
-import { segment } from "./client.ts";
+import { contextOf, qualify } from "../registry/subject-names.ts";
+import { everyRefusal, segment } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { tableLines } from "./format.ts";
 import { print } from "./outcome.ts";
-import { notCompatible, SchemaClient, subjectPath, versionsPath } from "./schema-client.ts";
+import {
+  notCompatible,
+  SchemaClient,
+  settingPath,
+  subjectPath,
+  versionsPath,
+} from "./schema-client.ts";
 import { schemaBody } from "./schema-file.ts";
 
 export async function listSchemas(call: Invocation): Promise<number> {
@@ -52,7 +59,7 @@ export async function registerSchema(call: Invocation): Promise<number> {
     method: "POST",
     body,
   });
-  return await print(call, made, [`${subject} version ${made.version} has id ${made.id}`]);
+  return await print(call, made, [`${made.subject} version ${made.version} has id ${made.id}`]);
 }
 
 export async function checkSchema(call: Invocation): Promise<number> {
@@ -95,13 +102,17 @@ export async function deleteSchema(call: Invocation): Promise<number> {
   const [subject] = call.positionals;
   const path =
     schemaVersion === null ? subjectPath(subject) : `${versionsPath(subject)}/${schemaVersion}`;
+  const client = new SchemaClient(call.options);
+  // A deletion follows an alias, and its answer does not say so.
+  const config = await client.ask<{ alias?: string } | null>(settingPath("config", subject), {
+    accept: everyRefusal,
+  });
+  const meant = config?.alias ? qualify(config.alias, contextOf(subject)) : subject;
   const versions = [
-    await new SchemaClient(call.options).ask(`${path}?permanent=${permanent}`, {
-      method: "DELETE",
-    }),
+    await client.ask(`${path}?permanent=${permanent}`, { method: "DELETE" }),
   ].flat();
   return await print(call, versions, [
-    `${permanent ? "Removed" : "Soft-deleted"} ${plural(versions.length, "version")} of ${subject}`,
+    `${permanent ? "Removed" : "Soft-deleted"} ${plural(versions.length, "version")} of ${meant}`,
   ]);
 }
 

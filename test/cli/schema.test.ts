@@ -43,6 +43,14 @@ test("a person registers, breaks compatibility, and reads why", async () => {
   await out("schema delete users --permanent");
 });
 
+test("what is done through an alias is told under the subject that it stands for", async () => {
+  await out("schema config nickname --set alias=shared");
+  expect(await out("schema register nickname -", '"int"')).toStartWith("shared version 1");
+  expect(await out("schema delete nickname")).toBe("Soft-deleted 1 version of shared\n");
+  expect(await out("schema delete nickname --permanent")).toBe("Removed 1 version of shared\n");
+  await out("schema config nickname --inherit");
+});
+
 test("the format is seen from the text, and each has its types", async () => {
   for (const [type, schema] of Object.entries(orderSchemas)) {
     await out(`schema register ${type} -`, schema);
