@@ -95,31 +95,30 @@ export function SubjectPage({ name }: { readonly name: string }) {
     );
   const answer = useVersion(version);
   const before = useVersion(versions.findLast((one) => one < version)).value;
-  const level = useAnswer<{ compatibilityLevel: string }>(
+  const config = useAnswer<{ compatibilityLevel: string; alias?: string }>(
     registryPath(["config", name], { defaultToGlobal: true }),
     5_000,
-  ).value?.compatibilityLevel;
+  ).value;
   if (listed.value === null)
     return <Missing title={name}>{listed.problem?.message ?? "Loading"}</Missing>;
   const shown = answer.value;
+  // Everything but the config is that of the other subject, whose own level counts.
+  const level = config?.alias ? undefined : config?.compatibilityLevel;
   return (
     <div class="page subject">
       <header class="top">
         <Breadcrumb section="Schemas" name={name} />
         <p class="facts">
           <Fact n={versions.length} of="version" />
-          {level && (
+          {config?.alias && shown && (
             <span>
-              compatibility{" "}
-              {may("alter_configs", "topic") ? (
-                <a class="link" href={actionHref("level")}>
-                  {level}
-                </a>
-              ) : (
-                <b>{level}</b>
-              )}
+              an alias of{" "}
+              <a class="link" href={href("schemas", shown.subject)}>
+                {shown.subject}
+              </a>
             </span>
           )}
+          {level && <Level level={level} />}
         </p>
         {may("write", "topic") && (
           <a class="button primary" href={versionActionHref("register", version)}>
@@ -146,6 +145,21 @@ export function SubjectPage({ name }: { readonly name: string }) {
       )}
       {level && param("do") === "level" && <ChangeCompatibility subject={name} level={level} />}
     </div>
+  );
+}
+
+function Level({ level }: { readonly level: string }) {
+  return (
+    <span>
+      compatibility{" "}
+      {may("alter_configs", "topic") ? (
+        <a class="link" href={actionHref("level")}>
+          {level}
+        </a>
+      ) : (
+        <b>{level}</b>
+      )}
+    </span>
   );
 }
 

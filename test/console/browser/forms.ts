@@ -47,6 +47,16 @@ test("a form stays with its version when another becomes the latest", async () =
   await tab.sees("dialog", []);
 });
 
+test("an alias's page names its subject, and offers no level that would have no effect", async () => {
+  await using broker = await startBroker();
+  await register(broker, "shared", { schemaType: "AVRO", schema: '"int"' });
+  await ask(broker, "PUT /compat/registry/config/s", { alias: "shared", compatibility: "NONE" });
+  await using tab = await visit(broker, "schemas/s");
+  await tab.sees(".facts a", ["shared"]);
+  await tab.click("shared");
+  await tab.sees(".facts a", ["BACKWARD"]);
+});
+
 test("a subscription is not created while it is unknown whether its name is taken", async () => {
   await using broker = await startBroker(allowLoopback);
   await broker.createTopic("orders");
