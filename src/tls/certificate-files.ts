@@ -91,7 +91,11 @@ export class CertificateFiles implements PeerTls {
   }
 
   /** Not at a start: there is nothing better then, and the clock may be what is wrong. */
-  #refuseWorse({ cert }: Texts, now: number): void {
+  #refuseWorse(texts: Texts, now: number): void {
+    for (const part of ["ca", "clientCa"] as const)
+      if (isCutShort(texts[part]) && !isCutShort(this.#texts[part]))
+        throw new Fault("invalid_config", `Cannot use ${this.#paths[part]}: it is cut short`);
+    const { cert } = texts;
     const why = cert === undefined ? null : whyClientsRefuse(cert, now);
     if (why !== null && whyClientsRefuse(this.cert, now) === null)
       throw new Fault("invalid_config", `Cannot use ${this.#paths.cert}: ${why}`);
@@ -140,10 +144,12 @@ function whyClientsRefuse(cert: string, now: number): string | null {
   const { from, to } = validityOf(cert);
   if (now < from) return `it is not valid before ${new Date(from).toISOString()}`;
   if (now > to) return `it has expired at ${new Date(to).toISOString()}`;
-  // Deno would serve the part before the cut.
-  const last = cert.slice(cert.lastIndexOf("-----BEGIN"));
-  return /-----END [^-]+-----/.test(last) ? null : "it is cut short";
+  return isCutShort(cert) ? "it is cut short" : null;
 }
+
+/** The runtime would use the certificates before the cut, without a word. */
+const isCutShort = (pem: string | undefined): boolean =>
+  pem !== undefined && !/-----END [^-]+-----/.test(pem.slice(pem.lastIndexOf("-----BEGIN")));
 
 /** Throws Fault invalid_config. */
 export function readPem(path: string): string {

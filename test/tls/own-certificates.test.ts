@@ -80,6 +80,16 @@ test("a file that is cut within its issuer replaces nothing", () => {
   expect(taken).toEqual([false, false, false]);
 });
 
+test.each(["ca", "clientCa"] as const)("a %s file that is cut short drops no authority", (part) => {
+  const path = join(dir, part);
+  const whole = tlsOf("first").ca + tlsOf("other").ca;
+  writeFileSync(path, whole);
+  const files = new CertificateFiles({ [part]: path });
+  writeFileSync(path, whole.slice(0, -100));
+  files.reload(Date.now(), silentLog);
+  expect(files[part]).toBe(whole);
+});
+
 const askedAt = (host: string, given = {}) => {
   const ports = { http: "0.0.0.0:1", kafka: `${host}:2`, listen: parseAddress(`${host}:3`)! };
   const kafka = { kafkaAdvertise: null, kafkaGateway: null };
