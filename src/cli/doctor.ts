@@ -15,6 +15,7 @@ import {
   askAt,
   askCluster,
   targetOf,
+  type Told,
   type VisitedCluster,
   type VisitedNode,
 } from "./node-visits.ts";
@@ -36,7 +37,7 @@ export async function examine(
 ): Promise<readonly Examined[]> {
   const ofNodes = cluster.nodes.map(async (node) => {
     const results = await Promise.all([
-      checkNode(targetOf(target, cluster, node)),
+      checkNode(targetOf(target, cluster, node), node),
       checkPorts(node),
     ]);
     // Of a node that does not run, closed ports say nothing about a firewall.
@@ -107,7 +108,7 @@ function checkLoopback(nodes: readonly VisitedNode[]): readonly CheckResult[] {
 
 async function checkAlerts(target: Target): Promise<readonly CheckResult[]> {
   const told = await askAt(target, "/v1/alerts");
-  if (!told.ok) return [];
+  if (!told.ok) return [untold("alerts", told)];
   const { items, webhook } = JSON.parse(told.text) as AlertsAnswer;
   const names = [
     ...new Set(items.map(({ name, state }) => (state === "firing" ? name : `${name} (pending)`))),
@@ -121,20 +122,29 @@ async function checkAlerts(target: Target): Promise<readonly CheckResult[]> {
   return [resultOf({ check: "alerts", found }, trouble)];
 }
 
-async function checkNode(target: Target | null): Promise<readonly CheckResult[]> {
+async function checkNode(
+  target: Target | null,
+  { state }: VisitedNode,
+): Promise<readonly CheckResult[]> {
   const [ready, page] = await Promise.all([askAt(target, "/readyz"), askAt(target, "/metrics")]);
   if (!ready.ok) {
-    const advice =
-      "Start it. If it runs, look at its firewall and its --advertise-http, which with TLS needs a name in its certificate";
+    const first =
+      state === "down"
+        ? "Start it. If it runs,"
+        : "The cluster hears it. Behind a proxy, run the doctor inside the nodes' network; else";
+    const advice = `${first} look at its firewall and its --advertise-http, which with TLS needs a name in its certificate`;
     return [resultOf({ check: "ready", found: ready.why.split("\n")[0] }, ["fail", advice])];
   }
-  const told = checkReady(ready.text, target);
-  if (page.ok) return [...told, ...checkMetrics(readPage(page.text))];
-  const advice = "Use an API key that may describe the cluster: local.key opens only its own node";
-  return [
-    ...told,
-    resultOf({ check: "metrics", found: page.why.split("\n")[0] }, ["warn", advice]),
-  ];
+  const measured = page.ok ? checkMetrics(readPage(page.text)) : [untold("metrics", page)];
+  return [...checkReady(ready.text, target), ...measured];
+}
+
+function untold(check: string, { why, status }: Told & { readonly ok: false }): CheckResult {
+  const advice =
+    status === 401 || status === 403
+      ? "Use an API key that may describe the cluster: local.key opens only its own node"
+      : "This was not checked: run the doctor again";
+  return resultOf({ check, found: why.split("\n")[0] }, ["warn", advice]);
 }
 
 function checkReady(answer: string, target: Target | null): readonly CheckResult[] {

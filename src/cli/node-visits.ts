@@ -26,7 +26,8 @@ export interface VisitedCluster {
 
 /** What a node answered, or why it did not. */
 export type Told =
-  { readonly ok: true; readonly text: string } | { readonly ok: false; readonly why: string };
+  | { readonly ok: true; readonly text: string }
+  | { readonly ok: false; readonly why: string; readonly status?: number };
 
 const patienceMs = 8_000;
 const local = { "rivulet-consistency": "local" };
@@ -70,8 +71,9 @@ export async function askAt(target: Target | null, path: string): Promise<Told> 
     const json = jsonOrNull(text);
     const isAnswer = response.ok || (path === "/readyz" && status === 503);
     if (isAnswer && (path === "/metrics" || isObject(json))) return { ok: true, text };
-    return { ok: false, why: describeProblem(status, json, target.url) };
+    return { ok: false, why: describeProblem(status, json, target.url), status };
   } catch (thrown) {
-    return { ok: false, why: (thrown as Error).message };
+    const silence = `No answer from ${target.url} within ${patienceMs / 1000} s`;
+    return { ok: false, why: late.signal.aborted ? silence : (thrown as Error).message };
   }
 }

@@ -55,6 +55,22 @@ test("the doctor passes a node's warnings on, without their control characters",
   expect(out).not.toContain("\x1b");
 });
 
+test("the doctor advises no start of a node that is up, no key where none is refused, and hides no silence", async () => {
+  using server = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: ({ url }) =>
+      /metrics|alerts/.test(url)
+        ? new Response("", { status: 502 })
+        : Response.json({ nodeId: 2, nodes: [node, { ...node, nodeId: 3 }], reason: null }),
+  });
+  const { out } = await runLine(`doctor --url ${server.url.origin}`);
+  expect(out).toMatch(/^FAIL +node 3 +ready .*\n +-> The cluster hears it/m);
+  expect(out).toMatch(/^WARN +node 2 +metrics .*502/m);
+  expect(out).not.toContain("API key");
+  expect(out).toMatch(/^WARN +cluster +alerts .*502/m);
+});
+
 test.each([
   [503, "<html>No backend</html>"],
   [200, "null"],
