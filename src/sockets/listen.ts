@@ -169,7 +169,7 @@ function follow(socket: Socket, events: SocketEvents<Listener>, secured?: Secure
 
 /** A paused socket would read on for 64 KB, which nobody counts, and keep an array for each read: 6 MB if the bytes come one by
  *  one. The public option would lessen what may be written too. */
-function keepOneRead(socket: Socket): void {
+export function keepOneRead(socket: Socket): void {
   (Reflect.get(socket, "_readableState") as { highWaterMark: number }).highWaterMark = 1;
 }
 

@@ -23,6 +23,7 @@ import { limits } from "../limits.ts";
 import { Crowd, type Member } from "../sockets/crowd.ts";
 import { keepAccepting } from "../sockets/deno-accepts.ts";
 import { DutyCycle } from "../sockets/duty-cycle.ts";
+import { keepOneRead } from "../sockets/listen.ts";
 import { createTlsServer, nameOf } from "../sockets/tls.ts";
 import { TurnBudget } from "../turn-budget.ts";
 import type { Timer, World } from "../world.ts";
@@ -200,6 +201,7 @@ export class PeerServer {
       socket.resume();
     };
     return (socket) => {
+      keepOneRead(socket);
       socket.on("error", () => undefined);
       socket.once("data", (first: Buffer) => void handOver(socket, first));
     };

@@ -1,9 +1,11 @@
 // What the network between two nodes does to their lanes: a proxy stands for it.
 
 import { afterEach, describe, expect, spyOn, test } from "bun:test";
+import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import { connect } from "node:http2";
 import { connect as connectSocket } from "node:net";
+import { connect as connectTls } from "node:tls";
 import * as tlsSockets from "../../src/sockets/tls.ts";
 import { askToJoin } from "../../src/transport/ask-to-join.ts";
 import type { Http2TransportOptions } from "../../src/transport/http2-transport.ts";
@@ -299,6 +301,32 @@ describe("a peer port", () => {
       return again.every(({ bytesRead }) => bytesRead > 0);
     }, "all to be answered");
   });
+
+  test.each([null, tlsOf("cluster")])(
+    "gathers no single bytes of one who waits: %#",
+    async (tls) => {
+      // The turn never ends: the second connection does not begin.
+      const world = { ...systemWorld, defer: () => undefined };
+      const to = { host: "127.0.0.1", port: await port({ world, tls, strangerMsMax: Infinity }) };
+      using named = spyOn(tlsSockets, "nameOf");
+      const call = () => {
+        const socket = tls ? connectTls({ ...to, rejectUnauthorized: false }) : connectSocket(to);
+        ends.push(() => Promise.resolve(void socket.destroy()));
+        socket.on("error", () => undefined).write("GET / HTTP/1.1\r\nHost: h\r\n\r\n");
+        return socket.setNoDelay();
+      };
+      await once(call(), "data");
+      named.mockClear();
+      const second = call();
+      const waiting = () => named.mock.calls.flat().find((socket) => socket.readableLength > 0);
+      await until(() => waiting() !== undefined, "the second to wait");
+      for (let sent = 0; sent < 300; sent += 1) {
+        await new Promise((resolve) => second.write("x", resolve));
+        await new Promise((resolve) => setImmediate(resolve));
+      }
+      expect(waiting()!.readableLength).toBeLessThan(50);
+    },
+  );
 
   test("takes any number of lines and requests from a member", async () => {
     const line = new Line(
