@@ -4,6 +4,7 @@
 // tests' simulated disk adds.
 
 import { grown } from "../bytes/grown.ts";
+import { lengthOf } from "../bytes/join.ts";
 import { bytesOf, type Append, type Disk, type FoundFile } from "./disk.ts";
 
 export class MemoryDisk implements Disk {
@@ -52,7 +53,7 @@ export class MemoryFile {
   length = 0;
 
   write(position: number, pieces: readonly Uint8Array[]): void {
-    const end = position + pieces.reduce((sum, piece) => sum + piece.length, 0);
+    const end = position + lengthOf(pieces);
     this.#bytes = grown(this.#bytes, end);
     let at = position;
     for (const piece of pieces) {

@@ -118,7 +118,8 @@ class OpenJournal implements Journal {
   #closing: Promise<void> | null = null;
 
   constructor(options: OpenJournalOptions, recovered: Recovered) {
-    const { world, store, slabs, onCatalogueFault, onFailed, onOutdated, onSetAside } = options;
+    const { world, store, slabs } = options;
+    const { onCatalogueFault, onFailed, onOutdated, onSetAside, onTrouble } = options;
     const { disk, segments } = store;
     const settings = journalSettings(options);
     const { table } = recovered;
@@ -167,13 +168,7 @@ class OpenJournal implements Journal {
     const busy = () => writer.queue.bytes > settings.flushBytesMax;
     const freeBytes = () => this.#space.freeBytes;
     const parts = { world, settings, table, wal, writer, reading, segments, space, files };
-    const told = {
-      onDamage,
-      onCatalogueFault,
-      onOutdated,
-      onSetAside,
-      onTrouble: options.onTrouble,
-    };
+    const told = { onDamage, onCatalogueFault, onOutdated, onSetAside, onTrouble };
     const compactor = new Compactor({ ...parts, busy, freeBytes, ...told });
     this.#compactor = compactor;
     const seal = (log: ReplicaLog, index: number) => this.#seal(log, index);

@@ -8,6 +8,7 @@
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { assert } from "../assert.ts";
+import { lengthOf } from "../bytes/join.ts";
 import { systemWorld } from "../world.ts";
 import { storageFault, zeroBytes } from "./disk.ts";
 import { syncedWritesHold, syncFile, syncFolder } from "./file-sync.ts";
@@ -113,7 +114,7 @@ function joined(pieces: readonly Uint8Array[]): readonly Uint8Array[] {
 }
 
 function writeAll(fd: number, pieces: readonly Uint8Array[], position: number): void {
-  const wanted = pieces.reduce((sum, piece) => sum + piece.length, 0);
+  const wanted = lengthOf(pieces);
   if (wanted === 0) return;
   const written = fs.writevSync(fd, pieces, position);
   if (written === wanted) return;

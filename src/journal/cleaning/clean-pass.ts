@@ -10,6 +10,7 @@
 // Promise: a pass may end after any file, for a tombstone or marker never goes before the records that it ends. It needs
 // nothing but the log and its job. Left to others: when and how far (log-cleaner.ts), the files (segment-keeper.ts).
 
+import { lengthOf } from "../../bytes/join.ts";
 import { Fault, faultOf } from "../../errors.ts";
 import { limits } from "../../limits.ts";
 import {
@@ -329,7 +330,7 @@ class CleanedBlocks {
   #gapTimestamp = -1;
 
   add(entry: LogEntry, batches: readonly Uint8Array[]): void {
-    const bytes = batches.reduce((sum, { length }) => sum + length, 0);
+    const bytes = lengthOf(batches);
     this.isChanged ||= !isCleaned(entry);
     const hour = Math.floor(entry.maxTimestamp / 3_600_000);
     const isFull = this.#openBytes > 0 && this.#openBytes + bytes > blockBytesMax;
