@@ -107,6 +107,7 @@ export function groupMachine(given: {
         searches: new Map(),
         heard: new Map(),
         acknowledged: new Set(),
+        untaken: new Map(),
         usage,
         room,
         unheard: null,

@@ -10,7 +10,7 @@ import { ClassicGroup } from "./classic/classic-group.ts";
 import type { CommitHistory } from "./commit-history.ts";
 import type { RegionsOf } from "./consumer/assignors.ts";
 import type { Search } from "./consumer/patterns.ts";
-import { applyRecords, groupState, type GroupState } from "./group-state.ts";
+import { applyRecords, groupState, type GroupState, type OwnedPartitions } from "./group-state.ts";
 import type { GroupRecord } from "./record-types.ts";
 import type { GroupAnswer, GroupRequest } from "./requests.ts";
 import type { GroupSettings } from "./settings.ts";
@@ -38,6 +38,8 @@ export interface GroupMemory {
   readonly heard: Map<string, number>;
   /** Those of `heard` that have named their present assignment as what they own. */
   readonly acknowledged: Set<string>;
+  /** What some of `heard` were given since they last said what they own. */
+  readonly untaken: Map<string, OwnedPartitions>;
   unheard: Unheard | null;
 }
 
@@ -147,6 +149,7 @@ export class Turn {
   forgetSession(name: string): void {
     this.memory.heard.delete(name);
     this.memory.acknowledged.delete(name);
+    this.memory.untaken.delete(name);
   }
 
   /** How long ago the member spoke, ms. */

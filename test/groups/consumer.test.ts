@@ -87,6 +87,35 @@ describe("a member of a consumer group", () => {
     },
   );
 
+  test("hears of what it never took before it hears that it must give that up", () => {
+    const club = new Club();
+    join(club, "ana");
+    join(club, "ben");
+    club.trial.pass(1_000);
+    beat(club, "ben", 1, { owned: [] });
+    beat(club, "ana", 1, { owned: owned(0, 1) });
+    // This answer comes too late. librdkafka says what it owns only when it hears something else than it has.
+    expect(beat(club, "ben", 2).assignment).toEqual(owned(2, 3));
+    for (const memberId of ["cleo", "dan"]) join(club, memberId);
+    club.trial.pass(1_000);
+    expect(beat(club, "ben", 2).assignment).toEqual(owned(2, 3));
+    expect(beat(club, "ben", 2).assignment).toEqual(owned(2, 3));
+    expect(beat(club, "ben", 2, { owned: owned(2, 3) }).assignment).toEqual(owned(2));
+    expect(beat(club, "ben", 2).assignment).toEqual(owned(2));
+    expect(beat(club, "ben", 2, { owned: owned(2) }).memberEpoch).toBe(4);
+  });
+
+  test("hears at once that it must give up what it has named, whatever else it never took", () => {
+    const club = new Club({ orders: 4, audit: 1 });
+    join(club, "ana");
+    club.trial.pass(1_000);
+    beat(club, "ana", 1, { owned: owned(0, 1, 2, 3), topics: ["orders", "audit"] });
+    join(club, "ben");
+    club.trial.pass(1_000);
+    const { assignment } = beat(club, "ana", 2);
+    expect(assignment?.flatMap(({ partitions }) => partitions)).toHaveLength(3);
+  });
+
   test("is dropped when it does not give up in time, also by another coordinator", () => {
     const club = new Club();
     join(club, "ana");

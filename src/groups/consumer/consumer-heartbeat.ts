@@ -16,6 +16,7 @@ import {
   memberRecords,
   type ConsumerState,
   type MemberState,
+  type OwnedPartitions,
   type TopicPartitions,
 } from "../group-state.ts";
 import type { GroupRecord, KeyOf } from "../record-types.ts";
@@ -25,7 +26,15 @@ import { deadlineName, type Turn } from "../turn.ts";
 import { assignWhenDue, consumerState, refresh, wantedTopics } from "./assignment.ts";
 import { assignors } from "./assignors.ts";
 import { patternFault, searchSoon } from "./patterns.ts";
-import { hasExactly, heldSince, memberStates, reconciled, withoutTaken } from "./reconciliation.ts";
+import {
+  hasExactly,
+  heldSince,
+  joined,
+  memberStates,
+  reconciled,
+  without,
+  withoutTaken,
+} from "./reconciliation.ts";
 
 type Heartbeat = RequestOf<"consumerHeartbeat">;
 
@@ -81,13 +90,14 @@ export function consumerHeartbeat(
   const timeoutMs = sessionMs(turn, groupId, after);
   turn.remind("session", groupId, memberId, timeoutMs);
   const isKnown = noteAcknowledgement(turn, request, { before, after });
+  const untaken = noteUntaken(turn, request, { before, after });
   return {
     ok: true,
     memberId,
     memberEpoch: after.current.memberEpoch,
     // A poll may wait for one interval, and its caller for another before it speaks again.
     heartbeatIntervalMs: Math.min(heartbeatMs(turn, groupId), Math.floor(timeoutMs / 3)),
-    assignment: !isKnown || mustTell(request, before, after) ? assignmentOf(after) : null,
+    assignment: !isKnown || mustTell(request, before, after) ? assignmentOf(after, untaken) : null,
     ...(pattern !== "" && { forbiddenTopics: metadata.forbiddenTopics }),
   };
 }
@@ -192,6 +202,21 @@ function noteAcknowledgement(
   return isKnown;
 }
 
+/** What the member was given since it last said what it owns. It may not have heard of that; who misses the answer to its
+ *  join joins again. */
+function noteUntaken(
+  { memory: { untaken } }: Turn,
+  { groupId, memberId, memberEpoch, owned }: Heartbeat,
+  { before, after }: Readonly<Record<"before" | "after", MemberState>>,
+): OwnedPartitions {
+  const name = deadlineName("session", groupId, memberId);
+  const [had, has] = [before.current.assignedPartitions, after.current.assignedPartitions];
+  if (owned !== null) untaken.delete(name);
+  if (has !== had && memberEpoch !== epochs.join)
+    untaken.set(name, joined(untaken.get(name) ?? [], without(has, [...had, ...(owned ?? [])])));
+  return untaken.get(name) ?? [];
+}
+
 /** Whether even a member that has named it is told again: an answer may have been lost, and librdkafka does not ask anew as
  *  Java's client does. */
 function mustTell(request: Heartbeat, before: MemberState, { current }: MemberState): boolean {
@@ -210,8 +235,15 @@ function isWhole({ rebalanceTimeoutMs, topics, pattern }: Heartbeat): boolean {
   return rebalanceTimeoutMs >= 0 && (topics !== null || pattern !== null);
 }
 
-function assignmentOf({ current }: MemberState): readonly OwnedByMember[] {
-  return current.assignedPartitions.map(({ topicId, partitions }) => ({ topicId, partitions }));
+/** A member that is to give up only what it never took is told that first. What it keeps would be no news to it, so it would not
+ *  say what it owns, and those partitions would lie unread until its rebalance timeout: five minutes. */
+function assignmentOf(
+  { current }: MemberState,
+  untaken: OwnedPartitions,
+): readonly OwnedByMember[] {
+  const { assignedPartitions: kept, partitionsPendingRevocation: leaving } = current;
+  const told = without(leaving, untaken).length === 0 ? joined(kept, leaving) : kept;
+  return told.map(({ topicId, partitions }) => ({ topicId, partitions }));
 }
 
 /** A new member, one that comes back, or the former self of a static one. Writes nothing. */

@@ -37,7 +37,7 @@ export function reconciled(current: Current, goal: Goal): Current {
   const { assignedPartitions: had, partitionsPendingRevocation: leaving } = current;
   if (current.state === unrevoked && hasAny(goal.owned, leaving)) return current;
   const kept = overlap(had, goal.target, true);
-  const revoked = overlap(had, goal.target, false);
+  const revoked = without(had, goal.target);
   if (revoked.length > 0 && hasAny(goal.owned, revoked))
     return {
       ...current,
@@ -65,7 +65,11 @@ function hasAny(owned: readonly OwnedByMember[] | null, of: OwnedPartitions): bo
 
 /** Whether these are all, and no others. */
 export function hasExactly(owned: readonly OwnedByMember[], of: OwnedPartitions): boolean {
-  return partitionCount(owned) === partitionCount(of) && overlap(of, owned, false).length === 0;
+  return partitionCount(owned) === partitionCount(of) && without(of, owned).length === 0;
+}
+
+export function without(had: OwnedPartitions, these: TopicPartitions): OwnedPartitions {
+  return overlap(had, these, false);
 }
 
 /** Those of `had` that are in the target, or those that are not. The target may name a topic twice. */
@@ -94,7 +98,7 @@ function overlap(
 /** What of the target is new and nobody else's. */
 function gain(kept: OwnedPartitions, { target, epoch, free }: Goal) {
   const wanted = target.map((one) => ({ ...one, assignmentEpochs: null }));
-  const missing = overlap(wanted, kept, false);
+  const missing = without(wanted, kept);
   const open = missing.length === 0 ? missing : free(missing);
   const gained = open.map((one) => ({ ...one, assignmentEpochs: one.partitions.map(() => epoch) }));
   return { gained, isComplete: partitionCount(open) === partitionCount(missing) };
