@@ -353,6 +353,13 @@ describe("configs of a group", () => {
     expect(club.now("describeConfigs").configs[0]).toMatchObject({ value: "45000", isOwn: false });
   });
 
+  test("give slow members more than a second for an answer also while partitions move", () => {
+    const club = new Club();
+    expect(join(club, "ana").heartbeatIntervalMs).toBe(1_000);
+    club.now("alterConfigs", change("consumer.heartbeat.interval.ms", "15000"));
+    expect(join(club, "ben").heartbeatIntervalMs).toBe(3_000);
+  });
+
   test("are refused when there are none such, or out of bounds", () => {
     const club = new Club();
     expect(club.refused("alterConfigs", change("retention.ms", "1"))).toBe("invalid_config");

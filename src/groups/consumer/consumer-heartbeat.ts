@@ -432,13 +432,13 @@ export function sessionMs(turn: Turn, groupId: string, { metadata }: MemberState
 }
 
 /** Short while partitions move: members learn of their next step when they ask. A large group asks no faster than a
- *  thousand times a second. */
+ *  thousand times a second. A fifth of the usual interval at least: librdkafka hears no answer that takes longer. */
 function heartbeatMs(turn: Turn, groupId: string): number {
   const settings = settingsOf(turn, groupId);
   const { consumerHeartbeatIntervalMs: calm, rebalanceHeartbeatIntervalMs: fast } = settings;
   const state = consumerState(turn, groupId);
   if (state === null || turn.time - state.group.rebalanceTime > 2 * calm) return calm;
-  return Math.min(calm, Math.max(fast, state.members.size));
+  return Math.min(calm, Math.max(fast, Math.floor(calm / 5), state.members.size));
 }
 
 /** One member alone leaves, or is dropped. */
