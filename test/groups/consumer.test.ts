@@ -105,6 +105,14 @@ describe("a member of a consumer group", () => {
     expect(beat(club, "ben", 2, { owned: owned(2) }).memberEpoch).toBe(4);
   });
 
+  test("hears its assignment when it has given up, for it may have put an earlier one aside", () => {
+    const club = new Club({ orders: 1 });
+    join(club, "ben");
+    club.trial.pass(1_000);
+    beat(club, "ben", 1, { topics: [] });
+    expect(beat(club, "ben", 1, { owned: [] })).toMatchObject({ memberEpoch: 2, assignment: [] });
+  });
+
   test("hears at once that it must give up what it has named, whatever else it never took", () => {
     const club = new Club({ orders: 4, audit: 1 });
     join(club, "ana");

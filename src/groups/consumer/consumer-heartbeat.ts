@@ -97,7 +97,7 @@ export function consumerHeartbeat(
     memberEpoch: after.current.memberEpoch,
     // A poll may wait for one interval, and its caller for another before it speaks again.
     heartbeatIntervalMs: Math.min(heartbeatMs(turn, groupId), Math.floor(timeoutMs / 3)),
-    assignment: !isKnown || mustTell(request, before, after) ? assignmentOf(after, untaken) : null,
+    assignment: !isKnown || mustTell(request, before) ? assignmentOf(after, untaken) : null,
     ...(pattern !== "" && { forbiddenTopics: metadata.forbiddenTopics }),
   };
 }
@@ -218,12 +218,12 @@ function noteUntaken(
 }
 
 /** Whether even a member that has named it is told again: an answer may have been lost, and librdkafka does not ask anew as
- *  Java's client does. */
-function mustTell(request: Heartbeat, before: MemberState, { current }: MemberState): boolean {
+ *  Java's client does. At the end of a revocation too: librdkafka may have put a larger assignment aside, and would take it now. */
+function mustTell(request: Heartbeat, { current }: MemberState): boolean {
   const { memberEpoch, owned } = request;
   return (
     request.wantsAssignment === true ||
-    memberEpoch !== before.current.memberEpoch ||
+    memberEpoch !== current.memberEpoch ||
     memberEpoch === epochs.join ||
     current.state === memberStates.unrevoked ||
     (owned !== null && isWhole(request))
