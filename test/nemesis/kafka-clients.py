@@ -55,7 +55,9 @@ def transactional(name):
 def write(client):
     def delivered(error, record):
         outcome = "unknown" if error else "acknowledged"
-        tell("write", client, value=record.value().decode(), topics=["events"], outcome=outcome)
+        # No offset where a later batch's success has vouched for this one (docs/kafka.md).
+        told = None if record.offset() is None else {"partition": record.partition(), "offset": record.offset()}
+        tell("write", client, value=record.value().decode(), topics=["events"], outcome=outcome, told=told)
 
     producer = Producer({**shared, "enable.idempotence": True})
     for n, value in values_of(client):
@@ -75,11 +77,13 @@ def transact(client):
             producer.flush()
             if n % 4 == 3:
                 retried(producer.abort_transaction)
+                outcome = "aborted"
             else:
                 outcome = "unknown"
                 retried(producer.commit_transaction)
                 outcome = "acknowledged"
         except KafkaException as error:
+            # An outage beyond the transaction's timeout gives _FENCED or _INCONSISTENT (docs/transactions.md).
             tell("error", client, code=error.args[0].name())
             producer = transactional(client)
         tell("write", client, value=value, topics=topics, outcome=outcome)

@@ -23,10 +23,21 @@ test.each<[Write["outcome"], string, string, RegExp]>([
   ["unknown", "122", "122", /2 times in a/],
   ["unknown", "12", "1", /1 times in a, 0 times in b/],
   ["refused", "12", "12", /was refused/],
+  ["aborted", "12", "12", /was aborted/],
 ])("a second write that is %s, with logs %s and %s", (outcome, a, b, wanted) => {
   const first = { value: "w 1", topics: ["a", "b"], outcome: "acknowledged" } as const;
   const logs = new Map(Object.entries({ a: logOf(a), b: logOf(b) }));
   expect(checkWrites([first, { ...first, value: "w 2", outcome }], logs).join()).toMatch(wanted);
+});
+
+test.each([
+  [0, 1, []],
+  [0, 0, ["w 2 at 0/1 was told 0/0"]],
+  [1, 1, ["w 2 at 0/1 was told 1/1"]],
+])("a write at 0/1 that was told %d/%d", (partition, offset, wanted) => {
+  const told = { partition, offset };
+  const write = { value: "w 2", topics: ["a"], outcome: "acknowledged", told } as const;
+  expect(checkWrites([write], new Map([["a", logOf("12")]]))).toEqual(wanted);
 });
 
 test.each(["123", "12", "13", "1223", "132", "1234"])("a reader of 123 that saw %s", (digits) => {

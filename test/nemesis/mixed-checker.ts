@@ -12,11 +12,13 @@ export interface Write {
   /** "CLIENT N": used once, and N rises. It goes to each of the topics, or to none. */
   readonly value: string;
   readonly topics: readonly string[];
-  /** "refused": it certainly does not count, as after an abort. */
-  readonly outcome: "acknowledged" | "refused" | "unknown";
+  /** "refused": it certainly does not count. "aborted": nor does it, because its client chose so. */
+  readonly outcome: "acknowledged" | "refused" | "aborted" | "unknown";
+  /** Its place in the first of the topics, where the client was told one. */
+  readonly told?: Pick<Stored, "partition" | "offset"> | null;
 }
 
-/** The writes of one client: there once if acknowledged, never if refused, in all their topics or none, and in order. */
+/** The writes of one client: there once and as told if acknowledged, never if refused, in all their topics or none, in order. */
 export function checkWrites(
   writes: readonly Write[],
   logs: ReadonlyMap<string, readonly Stored[]>,
@@ -25,14 +27,18 @@ export function checkWrites(
   const violations: string[] = [];
   const newest = new Map<number, number>();
   const numberOf = ({ value }: Write): number => Number(value.split(" ")[1]);
-  for (const { value, topics, outcome } of writes.toSorted((a, b) => numberOf(a) - numberOf(b))) {
+  const inOrder = writes.toSorted((a, b) => numberOf(a) - numberOf(b));
+  for (const { value, topics, outcome, told } of inOrder) {
     const found = topics.map((topic) => stored.get(topic)!.get(value) ?? []);
-    const wanted = { acknowledged: 1, refused: 0, unknown: Math.min(1, found[0].length) }[outcome];
+    const unknown = Math.min(1, found[0].length);
+    const wanted = { acknowledged: 1, refused: 0, aborted: 0, unknown }[outcome];
     if (found.some(({ length }) => length !== wanted)) {
       const counts = topics.map((topic, at) => `${found[at].length} times in ${topic}`);
       violations.push(`${value} was ${outcome}, and stands ${counts.join(", ")}`);
     } else if (outcome === "acknowledged") {
       const [[{ partition, offset }]] = found;
+      if (told && (told.partition !== partition || told.offset !== offset))
+        violations.push(`${textOf(found[0][0])} was told ${told.partition}/${told.offset}`);
       if (offset < (newest.get(partition) ?? 0)) violations.push(`${value} is out of order`);
       newest.set(partition, offset);
     }

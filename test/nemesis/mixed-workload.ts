@@ -149,19 +149,23 @@ export class MixedWorkload implements Disposable {
     this.#write("sdk-sequences", ["events"], (value) =>
       producer.send("events", { key: value, value }),
     );
-    this.#write("sdk-atomic", both, (value) =>
-      sdk.atomically(both.map((topic) => ({ topic, value }))),
-    );
+    this.#write("sdk-atomic", both, async (value) => {
+      const receipts = await sdk.atomically(both.map((topic) => ({ topic, value })));
+      return receipts[0];
+    });
     this.#writers.push(this.#repeat("sdk-table", this.#writing.signal, () => this.#update()));
   }
 
-  #write(client: string, to: readonly string[], send: (value: string) => Promise<unknown>): void {
+  #write(
+    client: string,
+    to: readonly string[],
+    send: (value: string) => Promise<Write["told"]>,
+  ): void {
     let n = 0;
     const step = async (): Promise<void> => {
       const write = { kind: "write", client, value: `${client} ${n++}`, topics: to } as const;
       try {
-        await send(write.value);
-        this.#note({ ...write, outcome: "acknowledged" });
+        this.#note({ ...write, outcome: "acknowledged", told: await send(write.value) });
       } catch (thrown) {
         const isRefused = thrown instanceof RivuletError && thrown.sideEffects === "none";
         this.#note({ ...write, outcome: isRefused ? "refused" : "unknown" });
