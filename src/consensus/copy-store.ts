@@ -18,6 +18,8 @@ import { decodeBlocks } from "./wire/block-pages.ts";
 import { encodeStatePacket, type StateMark } from "./wire/state-packets.ts";
 
 const silenceMsMax = 60_000;
+/** Nobody else repeats the wish to be replaced, and a controller without a leader refuses it. */
+const askAgainMs = 60_000;
 
 interface Arriving {
   readonly copy: IncomingCopy;
@@ -38,7 +40,8 @@ export class CopyStore {
   readonly #parts: CopyStoreParts;
   #arriving: Arriving | null = null;
   #timer: Timer | null = null;
-  #hasAskedForRoom = false;
+  /** Monotonic ms. */
+  #askedForRoomAt = -Infinity;
 
   constructor(parts: CopyStoreParts) {
     this.#parts = parts;
@@ -111,9 +114,10 @@ export class CopyStore {
 
   /** Nothing of the replica is lost, so it goes on voting until it is replaced. */
   #askForRoom({ message }: Fault): void {
-    if (this.#hasAskedForRoom) return;
-    this.#hasAskedForRoom = true;
     const { context, replica } = this.#parts;
+    const now = context.world.monotonic();
+    if (now < this.#askedForRoomAt + askAgainMs) return;
+    this.#askedForRoomAt = now;
     const { logId, incarnation } = context.journal.state(replica);
     context.damaged(accusedReplica(logId, { nodeId: context.nodeId, incarnation }, message));
   }

@@ -290,3 +290,16 @@ test("a replica without room for a copy asks once to be replaced, if that would 
   pair.send(1);
   expect(complaints).toEqual([expect.stringContaining("1000 bytes are free")]);
 });
+
+test("it asks again a minute later, if it still has no room: the controller may have had no leader", () => {
+  const pair = new Pair();
+  const { follower, complaints } = pair;
+  follower.store.disk.space = async () => ({ freeBytes: 1_000, usedBytes: 0 });
+  follower.put(["old", "x".repeat(5_000)]);
+  pair.send(1);
+  follower.time.run(61_000);
+  expect(complaints).toHaveLength(1);
+  pair.send(1);
+  pair.send(1);
+  expect(complaints).toHaveLength(2);
+});
