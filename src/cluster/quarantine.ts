@@ -50,6 +50,8 @@ import { askForCopies, copyOf, type PeerCopy } from "./peer-copies.ts";
 import {
   floorFor,
   hasLostState,
+  isAlone,
+  isVoter,
   newestConfiguration,
   verdictOn,
   type LogCopy,
@@ -173,7 +175,7 @@ export class Quarantine {
     if (candidate === null) return false;
     const { own, stored, others } = candidate;
     const voters = votersOf(own.configuration.state);
-    if (!voters.includes(own.raftId)) return true;
+    if (!isVoter(own)) return true;
     return voters.length > 1 ? stored === null || voters.length === 2 : others.length > 0;
   }
 
@@ -226,23 +228,20 @@ export class Quarantine {
   /** Also if there are more voters by now: a leader that inherits a promotion commits behind it alone (vote-floor.ts). */
   #tellIfAlone({ logId, own }: Candidate): void {
     const { controller, stranded } = this.#parts;
-    const voters = votersOf(own.configuration.state);
-    if (this.#hasLost && voters.length === 1 && voters[0] === own.raftId)
-      stranded.tellAlone(logId, controller.state);
+    if (this.#hasLost && isAlone(own)) stranded.tellAlone(logId, controller.state);
   }
 
   /** Once open it would take no part, and so never hear that its log has come to need its vote. */
   #mayBeMissed({ own, stored, others, settled }: Candidate): boolean {
     if (stored === null || !isSilenced(stored, this.#parts.nodeId)) return false;
-    const votes = votersOf(own.configuration.state).includes(own.raftId);
-    return others.length > 0 && (!votes || settled === null || settled.length < 3);
+    return others.length > 0 && (!isVoter(own) || settled === null || settled.length < 3);
   }
 
   #isInDoubt(candidate: Candidate): boolean {
     if (this.#mayBeMissed(candidate)) return true;
     const { own, stored, hasSuccessor, wasMoved, others } = candidate;
     const voters = votersOf(own.configuration.state);
-    const votes = voters.includes(own.raftId);
+    const votes = isVoter(own);
     // A third may have come and gone: catching up through that time, it could be elected without the other.
     if (votes && voters.length === 2 && wasMoved && this.#hasLost) return true;
     if (votes && voters.length <= 2) return others.some((one) => !voters.includes(raftIdOf(one)));
@@ -463,8 +462,7 @@ function hasForgottenElection(
   { own, stored, others }: Candidate,
   copies: readonly LogCopy[],
 ): boolean {
-  const { state, changes } = own.configuration;
-  const isSole = votersOf(state).length === 1 && state.voters[0] === own.raftId;
-  if (stored === null || !isSole || changes.length === 0 || others.length !== 1) return false;
+  const { changes } = own.configuration;
+  if (stored === null || !isAlone(own) || changes.length === 0 || others.length !== 1) return false;
   return copies.some(({ lastTerm }) => lastTerm > stored.hardState.term);
 }

@@ -167,10 +167,10 @@ const isChanging = (copies: readonly LogCopy[], index: number): boolean =>
 const endsBehindChange = ({ configuration, lastIndex }: LogCopy, index: number): boolean =>
   configuration.changes.some((at) => at > index && at < lastIndex);
 
-const isVoter = ({ raftId, configuration }: LogCopy): boolean =>
+export const isVoter = ({ raftId, configuration }: LogCopy): boolean =>
   votersOf(configuration.state).includes(raftId);
 
-const isAlone = (copy: LogCopy): boolean =>
+export const isAlone = (copy: LogCopy): boolean =>
   votersOf(copy.configuration.state).length === 1 && isVoter(copy);
 
 export function newestConfiguration(copies: readonly LogCopy[]): KnownConfiguration {

@@ -344,8 +344,8 @@ export const lostWriteMutants: readonly Mutant[] = [
   {
     id: "a voter with a lost vote is opened during a move",
     file: "src/cluster/quarantine.ts",
-    find: "!votes || settled === null ||",
-    replace: "!votes || settled !== null &&",
+    find: "!isVoter(own) || settled === null ||",
+    replace: "!isVoter(own) || settled !== null &&",
     test: "test/broker/lost-votes.test.ts",
   },
   {
