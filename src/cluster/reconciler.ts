@@ -194,15 +194,20 @@ export class Reconciler {
     }
     // Once it has left its log, nothing would tell the next start that it has records to set aside.
     if (replica.nodeId === here && host.unkept().some((one) => one.logId === logId)) return;
-    const place = placeOf(logId);
-    const topic = place === null ? null : controller.state.topicById(place.topicId);
-    const assigned = replicasOf(topic, place?.partition ?? 0);
-    if (place === null || !includes(mayStay(topic, place.partition), replica)) return;
+    const known = partitionOf(controller.state, logId);
+    if (known === null) return;
+    const { topic, partition } = known;
+    if (!includes(mayStay(topic, partition), replica)) return;
     // Those that leave wait for it, and have the records until then, unless it may vote alone already.
-    const { removing = [], sole = [] } = topic?.moves.get(place.partition) ?? {};
-    const others = [...assigned, ...(includes(sole, replica) ? [] : removing)];
+    const { removing = [], sole = [] } = topic.moves.get(partition) ?? {};
+    const others = [...replicasOf(topic, partition), ...(includes(sole, replica) ? [] : removing)];
     if (others.some(({ nodeId }) => nodeId !== replica.nodeId))
-      await controller.submit({ kind: "replaceReplica", ...place, replica });
+      await controller.submit({
+        kind: "replaceReplica",
+        topicId: topic.topicId,
+        partition,
+        replica,
+      });
   }
 
   close(): void {

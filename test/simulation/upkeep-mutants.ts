@@ -296,8 +296,8 @@ export const upkeepMutants: readonly Mutant[] = [
   {
     id: "the damage of a retained replica is not told",
     file: "src/cluster/reconciler.ts",
-    find: "mayStay(topic, place.partition)",
-    replace: "assigned",
+    find: "mayStay(topic, partition)",
+    replace: "replicasOf(topic, partition)",
     test: "test/simulation/fewer-voters.test.ts",
   },
   {
