@@ -32,7 +32,7 @@ import { makeFolders } from "../journal/file-sync.ts";
 import { openFlatFile } from "../journal/flat-file.ts";
 import { absentSegments, noteAbsent, setAsideGivenUp } from "../journal/given-up-segments.ts";
 import type { Journal } from "../journal/journal.ts";
-import { recover } from "../journal/recovery.ts";
+import { recover, type Recovered } from "../journal/recovery.ts";
 import { salvage, type SalvageParts } from "../journal/salvage.ts";
 import { LibsqlFiles } from "../journal/segment-folder.ts";
 import { hasLostState } from "../journal/state-copies.ts";
@@ -195,14 +195,14 @@ export async function forgetBrokenSalvage(
     if (isDamaged(thrown)) return null;
     throw thrown;
   });
-  const own = [...(found?.table.logs.values() ?? [])].findLast(isMetadata);
   // Only a salvage leaves the metadata without a configuration.
-  if (own?.configuration === null) return;
+  if (metadataOf(found)?.configuration === null) return;
   rmSync(lossFile(dir), { force: true });
   forgetOrder(dir, readNotices(dir));
 }
 
-const isMetadata = ({ logId }: { readonly logId: string }): boolean => logId === controllerLogId;
+const metadataOf = (found: Recovered | null) =>
+  [...(found?.table.logs.values() ?? [])].findLast(({ logId }) => logId === controllerLogId);
 
 /** Makes the journal of a folder that was set aside readable, if it has lost its newest flat file. Rejects as salvage() does. */
 export async function salvageForReading(folder: Folder, world: World): Promise<void> {
@@ -305,9 +305,7 @@ async function giveUpCommands(
   { dir, identity, store }: Opened,
   { world, log, notGiven }: LossNeeds,
 ): Promise<void> {
-  const recovered = await recover(store.disk, world.monotonic()).catch(() => null);
-  const logs = [...(recovered?.table.logs.values() ?? [])];
-  const own = logs.findLast(isMetadata);
+  const own = metadataOf(await recover(store.disk, world.monotonic()).catch(() => null));
   // A start with the option may have broken off, before its order was obeyed or after.
   const waiting = dir === null ? null : readOrder(dir);
   if (waiting?.survivors !== undefined && waiting.stay !== null) return;
