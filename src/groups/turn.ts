@@ -152,6 +152,10 @@ export class Turn {
     this.memory.untaken.delete(name);
   }
 
+  forgetUntaken(groupId: string, memberId: string): void {
+    this.memory.untaken.delete(deadlineName("session", groupId, memberId));
+  }
+
   /** How long ago the member spoke, ms. */
   silentMs(groupId: string, memberId: string): number {
     const heard = this.memory.heard.get(deadlineName("session", groupId, memberId));

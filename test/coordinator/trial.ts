@@ -45,6 +45,10 @@ export class Trial<T extends MachineTypes> {
     return this.#states;
   }
 
+  get memory(): T["memory"] {
+    return this.#memory;
+  }
+
   /** Deadlines by name. */
   get deadlines(): ReadonlyMap<string, number> {
     return this.#deadlines;

@@ -124,6 +124,36 @@ describe("a member of a consumer group", () => {
     expect(assignment?.flatMap(({ partitions }) => partitions)).toHaveLength(3);
   });
 
+  test.each(["joins as a classic one", "leaves for now", "may not read it"])(
+    "leaves nothing in memory of what it never took, and lost because it %s",
+    (how) => {
+      const club = new Club();
+      join(club, "ana", { topics: [] });
+      let { memberEpoch } = join(club, "ben", { topics: [], instanceId: "b" });
+      const step = (more: Heartbeat = {}): void => {
+        club.trial.pass(1_000);
+        ({ memberEpoch } = beat(club, "ben", memberEpoch, more));
+      };
+      const untaken = () =>
+        [...club.trial.memory.untaken.values()].flat().flatMap(({ partitions }) => partitions);
+      step({ pattern: "orders" });
+      step();
+      expect(untaken()).toHaveLength(4);
+      if (how === "joins as a classic one") {
+        const metadata = new Uint8Array([0, 1, 0, 0, 0, 0, 255, 255, 255, 255, 0, 0, 0, 0]);
+        club.now("joinGroup", { memberId: "ben", protocols: [{ name: "range", metadata }] });
+      } else if (how === "leaves for now") {
+        step({ pattern: "" });
+        beat(club, "ben", -2, { instanceId: "b" });
+      } else {
+        club.now("forbidTopics", { memberId: "ben", topics: ["orders"] });
+        step();
+      }
+      expect(club.now("describeGroup").members).toMatchObject([{ assigned: [] }, { assigned: [] }]);
+      expect(untaken()).toEqual([]);
+    },
+  );
+
   test("is dropped when it does not give up in time, also by another coordinator", () => {
     const club = new Club();
     join(club, "ana");

@@ -109,6 +109,7 @@ export function advance(
   said: { readonly before: MemberState } & Pick<MemberState, "metadata"> & Pick<Heartbeat, "owned">,
 ): MemberState {
   const { before, metadata, owned } = said;
+  if (owned !== null) turn.forgetUntaken(key.groupId, key.memberId);
   const why = changeOf(before.metadata, metadata, key.memberId);
   if (why !== null || !isEqual(metadata, before.metadata))
     turn.write([{ type: "consumerMember", key, value: metadata }]);
@@ -203,7 +204,7 @@ function noteAcknowledgement(
 }
 
 /** What the member was given since it last said what it owns. It may not have heard of that; who misses the answer to its
- *  join joins again. */
+ *  join joins again. Never more than it has or must give up, for nothing else counts against the bounds. */
 function noteUntaken(
   { memory: { untaken } }: Turn,
   { groupId, memberId, memberEpoch, owned }: Heartbeat,
@@ -211,9 +212,10 @@ function noteUntaken(
 ): OwnedPartitions {
   const name = deadlineName("session", groupId, memberId);
   const [had, has] = [before.current.assignedPartitions, after.current.assignedPartitions];
-  if (owned !== null) untaken.delete(name);
-  if (has !== had && memberEpoch !== epochs.join)
-    untaken.set(name, joined(untaken.get(name) ?? [], without(has, [...had, ...(owned ?? [])])));
+  if (has !== had && memberEpoch !== epochs.join) {
+    const taken = [...without(had, untaken.get(name) ?? []), ...(owned ?? [])];
+    untaken.set(name, without([...has, ...after.current.partitionsPendingRevocation], taken));
+  }
   return untaken.get(name) ?? [];
 }
 
