@@ -29,6 +29,20 @@ function settle(club: Club, members: readonly (NewMember | ClassicMember)[], ms 
 const counts = (members: readonly { has: ReadonlySet<string> }[]): number[] =>
   members.map(({ has }) => has.size);
 
+/** Ben has said that he owns these, was given 2 and 3, and is to give up 3. */
+function beforeRevocation(said: readonly number[]): Club {
+  const club = new Club();
+  join(club, "ana");
+  join(club, "ben");
+  club.trial.pass(1_000);
+  beat(club, "ben", 1, { owned: [] });
+  beat(club, "ana", 1, { owned: owned(0, 1) });
+  expect(beat(club, "ben", 2, { owned: owned(...said) }).assignment).toEqual(owned(2, 3));
+  for (const memberId of ["cleo", "dan"]) join(club, memberId);
+  club.trial.pass(1_000);
+  return club;
+}
+
 describe("a member of a consumer group", () => {
   test("gets what is free with the first answer, and hears nothing while nothing changes", () => {
     const club = new Club();
@@ -87,22 +101,27 @@ describe("a member of a consumer group", () => {
     },
   );
 
-  test("hears of what it never took before it hears that it must give that up", () => {
-    const club = new Club();
-    join(club, "ana");
-    join(club, "ben");
-    club.trial.pass(1_000);
-    beat(club, "ben", 1, { owned: [] });
-    beat(club, "ana", 1, { owned: owned(0, 1) });
-    // This answer comes too late. librdkafka says what it owns only when it hears something else than it has.
-    expect(beat(club, "ben", 2).assignment).toEqual(owned(2, 3));
-    for (const memberId of ["cleo", "dan"]) join(club, memberId);
-    club.trial.pass(1_000);
+  test("need not take what it is to give up, which costs a busy one of Java's client its place", () => {
+    const club = beforeRevocation([2]);
+    expect(beat(club, "ben", 2).assignment).toEqual(owned(2));
+    expect(beat(club, "ben", 2, { owned: owned(2) }).memberEpoch).toBe(4);
+  });
+
+  test("hears again of what it never took if it is silent about what it keeps", () => {
+    const club = beforeRevocation([2]);
+    // It has missed 3. librdkafka says what it owns only when it hears something else than it has.
+    beat(club, "ben", 2);
     expect(beat(club, "ben", 2).assignment).toEqual(owned(2, 3));
     expect(beat(club, "ben", 2).assignment).toEqual(owned(2, 3));
     expect(beat(club, "ben", 2, { owned: owned(2, 3) }).assignment).toEqual(owned(2));
     expect(beat(club, "ben", 2).assignment).toEqual(owned(2));
     expect(beat(club, "ben", 2, { owned: owned(2) }).memberEpoch).toBe(4);
+  });
+
+  test("hears only what it keeps if that is news to it", () => {
+    const club = beforeRevocation([]);
+    for (let beats = 0; beats < 3; beats += 1)
+      expect(beat(club, "ben", 2).assignment).toEqual(owned(2));
   });
 
   test("hears its assignment when it has given up, for it may have put an earlier one aside", () => {

@@ -97,7 +97,8 @@ export function consumerHeartbeat(
     memberEpoch: after.current.memberEpoch,
     // A poll may wait for one interval, and its caller for another before it speaks again.
     heartbeatIntervalMs: Math.min(heartbeatMs(turn, groupId), Math.floor(timeoutMs / 3)),
-    assignment: !isKnown || mustTell(request, before) ? assignmentOf(after, untaken) : null,
+    assignment:
+      !isKnown || mustTell(request, before) ? assignmentOf({ before, after }, untaken) : null,
     ...(pattern !== "" && { forbiddenTopics: metadata.forbiddenTopics }),
   };
 }
@@ -237,14 +238,16 @@ function isWhole({ rebalanceTimeoutMs, topics, pattern }: Heartbeat): boolean {
   return rebalanceTimeoutMs >= 0 && (topics !== null || pattern !== null);
 }
 
-/** A member that is to give up only what it never took is told that first. What it keeps would be no news to it, so it would not
- *  say what it owns, and those partitions would lie unread until its rebalance timeout: five minutes. */
+/** To a member that is to give up just what it never took, what it keeps may be no news. librdkafka then does not say what it
+ *  owns, and those partitions would lie unread until its rebalance timeout: five minutes. So it is given them once more. Not at
+ *  once: Java's client does answer, however busy its application is, and to take and give up would cost it several polls. */
 function assignmentOf(
-  { current }: MemberState,
+  { before, after }: Readonly<Record<"before" | "after", MemberState>>,
   untaken: OwnedPartitions,
 ): readonly OwnedByMember[] {
-  const { assignedPartitions: kept, partitionsPendingRevocation: leaving } = current;
-  const told = without(leaving, untaken).length === 0 ? joined(kept, leaving) : kept;
+  const { assignedPartitions: kept, partitionsPendingRevocation: leaving } = after.current;
+  const isStuck = before.current.state === memberStates.unrevoked && hasExactly(untaken, leaving);
+  const told = isStuck ? joined(kept, leaving) : kept;
   return told.map(({ topicId, partitions }) => ({ topicId, partitions }));
 }
 
