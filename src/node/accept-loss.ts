@@ -120,15 +120,25 @@ export async function acceptLoss(opened: Opened, needs: LossNeeds): Promise<void
     return log.write("warn", soleReplicasAtStake);
   if (identity === null && (needs.peer?.replaces ?? null) !== null)
     return log.write("warn", soleReplicasGivenUp);
-  const found = await recover(store.disk, world.monotonic()).catch((thrown: unknown) => thrown);
-  const isLost = dir !== null && isDamaged(found);
+  const found = await recoverUnlessLost(store, world);
+  const isLost = dir !== null && found === null;
   if (identity !== null && isMember(identity) && isLost)
     return await salvageMember({ ...opened, dir, identity }, needs);
   if (identity !== null && (isMember(identity) || notGiven !== null))
-    return await giveUpCommands(opened, needs);
-  const isNeeded = found instanceof Error ? isLost : await hasLostState(store.disk);
+    return giveUpCommands(opened, found, needs);
+  const isNeeded = found === null || (await hasLostState(store.disk));
   if (dir === null || !isNeeded) return log.write("warn", noFileLost);
   await salvageFolder({ ...opened, dir }, { ...needs, skipped: offsetsSkipped });
+}
+
+/** null: its newest flat file is lost. A disk that fails says nothing about that: its fault is thrown. */
+async function recoverUnlessLost(store: Opened["store"], world: World): Promise<Recovered | null> {
+  try {
+    return await recover(store.disk, world.monotonic());
+  } catch (thrown) {
+    if (isDamaged(thrown)) return null;
+    throw thrown;
+  }
 }
 
 type Folder = Opened & { readonly dir: string };
@@ -191,10 +201,7 @@ export async function forgetBrokenSalvage(
   world: World,
 ): Promise<void> {
   if (dir === null || (identity?.recovery ?? 0) >= readOrder(dir)!.recovery) return;
-  const found = await recover(store.disk, world.monotonic()).catch((thrown: unknown) => {
-    if (isDamaged(thrown)) return null;
-    throw thrown;
-  });
+  const found = await recoverUnlessLost(store, world);
   // Only a salvage leaves the metadata without a configuration.
   if (metadataOf(found)?.configuration === null) return;
   rmSync(lossFile(dir), { force: true });
@@ -206,8 +213,7 @@ const metadataOf = (found: Recovered | null) =>
 
 /** Makes the journal of a folder that was set aside readable, if it has lost its newest flat file. Rejects as salvage() does. */
 export async function salvageForReading(folder: Folder, world: World): Promise<void> {
-  const found = await recover(folder.store.disk, world.monotonic()).catch((thrown) => thrown);
-  if (!isDamaged(found)) return;
+  if ((await recoverUnlessLost(folder.store, world)) !== null) return;
   writeRefusal(folder.dir, new Fault("policy_violation", onlyForReading));
   await salvageFolder(folder, { world, log: silentLog, skipped: offsetsSkipped });
 }
@@ -301,11 +307,12 @@ async function salvageLogs(
   noteAbsent(cataloguePath, { ...absent, givenUp: absent.names });
 }
 
-async function giveUpCommands(
-  { dir, identity, store }: Opened,
-  { world, log, notGiven }: LossNeeds,
-): Promise<void> {
-  const own = metadataOf(await recover(store.disk, world.monotonic()).catch(() => null));
+function giveUpCommands(
+  { dir, identity }: Opened,
+  found: Recovered | null,
+  { log, notGiven }: LossNeeds,
+): void {
+  const own = metadataOf(found);
   // A start with the option may have broken off, before its order was obeyed or after.
   const waiting = dir === null ? null : readOrder(dir);
   if (waiting?.survivors !== undefined && waiting.stay !== null) return;

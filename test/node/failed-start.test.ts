@@ -4,6 +4,7 @@ import { expect, spyOn, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Fault } from "../../src/errors.ts";
 import type { Store } from "../../src/journal/store.ts";
 import { becomeMember } from "../../src/node/data-folder.ts";
 import { freePort } from "../../src/node/free-port.ts";
@@ -67,6 +68,20 @@ test("a start that fails while it obeys an order closes its journal", async () =
   expect(await node.catch(String)).toContain("EISDIR");
   await world.run(60_000);
   expect(world.timers).toBe(0);
+});
+
+test("a member that accepts a loss on a failing disk tells the disk's fault", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "rivulet-failed-start-"));
+  using _folder = { [Symbol.dispose]: () => rmSync(dir, { recursive: true, force: true }) };
+  becomeMember(dir, { nodeId: 1, clusterId: "c-1", controllerIncarnation: 1 });
+  const failed = new Fault("storage_failed", "Cannot list the journal: EIO");
+  const through = (store: Store): Store => {
+    store.disk.list = () => Promise.reject(failed);
+    return store;
+  };
+  const http = { host: "127.0.0.1", port: 0, loopback: true };
+  const node = startNode({ storage: { dir, through }, version: "0.1.0", http, acceptLoss: true });
+  expect(await node.catch((thrown: unknown) => thrown)).toBe(failed);
 });
 
 test("a start whose monitor does not load closes its HTTP port", async () => {
