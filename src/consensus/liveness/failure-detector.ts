@@ -102,12 +102,8 @@ export class FailureDetector {
   #sequence = 0;
   /** Peers that were active at the last tick. */
   #reachedCount = 0;
-  /** Waking time at which heartbeat n was sent, at n % sentKept. */
-  readonly #sentAt: number[] = Array.from({ length: sentKept }, () => -Infinity);
-  /** The same moments, monotonic. */
-  readonly #sentAtMs = [...this.#sentAt];
-  /** And by the machine's uptime, which alone counts its sleep. */
-  readonly #sentAtUptime = [...this.#sentAt];
+  /** When heartbeat n was sent, at n % sentKept. */
+  readonly #sent: Moment[] = [];
   readonly #startedAtUptime: number;
 
   constructor({ bootId, nowMs, uptimeMs = nowMs }: FailureDetectorOptions) {
@@ -142,9 +138,7 @@ export class FailureDetector {
   /** Once each heartbeatMs: time for heartbeats to every peer. Whoever was not heard for too long is silent now. */
   tick(nowMs: number, uptimeMs = nowMs): DetectorActions {
     this.#sequence += 1;
-    this.#sentAt[this.#sequence % sentKept] = this.#awake.tick(nowMs);
-    this.#sentAtMs[this.#sequence % sentKept] = nowMs;
-    this.#sentAtUptime[this.#sequence % sentKept] = uptimeMs;
+    this.#sent[this.#sequence % sentKept] = { awakeMs: this.#awake.tick(nowMs), nowMs, uptimeMs };
     this.#reachedCount = [...this.#peers.keys()].filter((node) => this.active(node, nowMs)).length;
     return this.expire(nowMs);
   }
@@ -242,9 +236,7 @@ export class FailureDetector {
 
   /** Whether it provably has not waited long, wherever: it is younger than what it echoes, and than this process. */
   isRecent(heartbeat: Heartbeat, uptimeMs: number): boolean {
-    const earliest = this.#knowsEcho(heartbeat)
-      ? this.#sentAtUptime[heartbeat.echoSequence % sentKept]
-      : this.#startedAtUptime;
+    const earliest = this.#echoed(heartbeat)?.uptimeMs ?? this.#startedAtUptime;
     return uptimeMs - earliest <= recentMsMax;
   }
 
@@ -289,18 +281,21 @@ export class FailureDetector {
     peer.asked = null;
   }
 
-  #knowsEcho({ echoBootId, echoSequence }: Heartbeat): boolean {
+  /** When the heartbeat that it echoes was sent; null: that is not known. */
+  #echoed({ echoBootId, echoSequence }: Heartbeat): Moment | null {
     const known = echoSequence > this.#sequence - sentKept && echoSequence <= this.#sequence;
-    return echoBootId === this.#bootId && echoSequence >= 1 && known;
+    const isOwn = echoBootId === this.#bootId && echoSequence >= 1;
+    return isOwn && known ? this.#sent[echoSequence % sentKept] : null;
   }
 
   #hearEcho(from: number, peer: Peer, heartbeat: Heartbeat): void {
-    if (!this.#knowsEcho(heartbeat)) return;
-    const { echoSequence, heldMs } = heartbeat;
-    peer.hearsUsSince = Math.max(peer.hearsUsSince, this.#sentAt[echoSequence % sentKept]);
+    const sent = this.#echoed(heartbeat);
+    if (sent === null) return;
+    const { heldMs } = heartbeat;
+    peer.hearsUsSince = Math.max(peer.hearsUsSince, sent.awakeMs);
     if (peer.heardAtMs - peer.hearsUsSinceMs >= this.#silenceMs(from))
       peer.resumedAtMs = peer.heardAtMs;
-    peer.hearsUsSinceMs = this.#sentAtMs[echoSequence % sentKept];
+    peer.hearsUsSinceMs = sent.nowMs;
     if (heldMs === undefined) return;
     this.trips.sampled(from, peer.heardAtMs - peer.hearsUsSinceMs - heldMs);
   }
@@ -329,6 +324,9 @@ export class FailureDetector {
     return true;
   }
 }
+
+/** In waking time, monotonic, and by the machine's uptime, which alone counts its sleep. */
+type Moment = Readonly<Record<"awakeMs" | "nowMs" | "uptimeMs", number>>;
 
 interface Heard {
   readonly believed: LedSum;
