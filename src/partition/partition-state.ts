@@ -9,6 +9,7 @@ import { unpack } from "msgpackr/unpack";
 import { assert } from "../assert.ts";
 import { int64At } from "../bytes/big-endian.ts";
 import { freeBytes } from "../bytes/free.ts";
+import { lengthOf } from "../bytes/join.ts";
 import { packApart } from "../bytes/pack-apart.ts";
 import { keptFromOf, logStartOf } from "../consensus/payload.ts";
 import { Fault } from "../errors.ts";
@@ -241,7 +242,7 @@ export class PartitionState {
         ...(this.#manifest && { v: snapshotVersions.tiered, manifest: this.#manifest }),
         ...(rankOf(this.#seal) > 0 && { v: snapshotVersions.sealed, seal: this.#seal }),
       },
-      columns.reduce((sum, { length }) => sum + length, manifestBytes),
+      lengthOf(columns) + manifestBytes,
     );
     [state.keyHashes, state.keyNumbers].forEach(freeBytes);
     return bytes;
