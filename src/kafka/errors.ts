@@ -139,6 +139,12 @@ export function groupErrorCode({ code }: Pick<Refusal, "code">): number {
   return codes[ofCoordinator[code] ?? code].kafka;
 }
 
+/** Of the requests that may make a share group: Kafka does not find one under the name of another kind. */
+export function shareGroupErrorCode({ code }: Pick<Refusal, "code">): number {
+  const isForeign = code === "inconsistent_group_protocol";
+  return groupErrorCode({ code: isForeign ? "group_id_not_found" : code });
+}
+
 /** Of ListGroups and ListTransactions. There is no coordinator to look for again: Java gives up at 16, and repeats both at 14. */
 export function listErrorCode({ code }: Pick<Refusal, "code">): number {
   const isElsewhere = (ofCoordinator[code] ?? code) === "not_coordinator";

@@ -170,3 +170,15 @@ test("a fetch waits for records beside an unknown topic, but not for that alone"
   await ask(holder, -1, [], { memberId: "holder" });
   expect(await answer).toMatchObject({ acquiredRecords: [range(0, 3, 2)] });
 });
+
+test("a consumer group is not found as a share group", async () => {
+  await using client = await node.logIn(node.admin);
+  const errorOf = async (name: string, version: number, more: object) =>
+    (await client.ask({ name, version, body: { groupId: "readers", ...more } }))["errorCode"];
+  const member = { memberId: "m", memberEpoch: 0, subscribedTopicNames: [topic] };
+  const consumer = { ...member, rebalanceTimeoutMs: 60_000, topicPartitions: [] };
+  expect(await errorOf("ConsumerGroupHeartbeat", 1, consumer)).toBe(0);
+  expect(await errorOf("ShareGroupHeartbeat", 1, member)).toBe(69);
+  const topics = [{ topicName: topic, partitions: [{ partitionIndex: 0, startOffset: 0 }] }];
+  expect(await errorOf("AlterShareGroupOffsets", 0, { topics })).toBe(69);
+});

@@ -2,8 +2,7 @@
 
 import { array, int16, int32, list, string, struct, uuid } from "../../schema/field.ts";
 import { api } from "../api.ts";
-import { codes } from "../../errors.ts";
-import { errorCodes, groupErrorCode } from "../errors.ts";
+import { errorCodes, shareGroupErrorCode } from "../errors.ts";
 import { clientOf } from "../group-requests.ts";
 
 export const shareGroupHeartbeat = api({
@@ -43,12 +42,7 @@ export const shareGroupHeartbeat = api({
     const topics = named && allowed;
     const request = { kind: "shareHeartbeat", ...who, ...clientOf(call), topics } as const;
     const answer = await call.services.groups.ask(request);
-    if (!answer.ok) {
-      // Kafka's word for a group of another kind.
-      const isForeign = answer.code === "inconsistent_group_protocol";
-      const errorCode = isForeign ? codes.group_id_not_found.kafka : groupErrorCode(answer);
-      return { errorCode, errorMessage: answer.detail };
-    }
+    if (!answer.ok) return { errorCode: shareGroupErrorCode(answer), errorMessage: answer.detail };
     const { memberEpoch, heartbeatIntervalMs, assignment: topicPartitions } = answer;
     const assignment = topicPartitions && { topicPartitions };
     return { errorCode: 0, memberId: who.memberId, memberEpoch, heartbeatIntervalMs, assignment };

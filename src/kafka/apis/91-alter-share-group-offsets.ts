@@ -3,7 +3,7 @@
 import { catchUpWith } from "../../broker/late-metadata.ts";
 import { array, int16, int32, int64, noUuid, string, uuid } from "../../schema/field.ts";
 import { api } from "../api.ts";
-import { errorCodes, groupErrorCode } from "../errors.ts";
+import { errorCodes, shareGroupErrorCode } from "../errors.ts";
 import { auditMove } from "../group-requests.ts";
 
 const unknown = errorCodes.unknownTopicOrPartition;
@@ -60,7 +60,8 @@ export const alterShareGroupOffsets = api({
       return { topicName, topicId, partitions };
     });
     const set = await (await broker.shares()).setOffsets(groupId, [...offsets.values()]);
-    if (!set.ok) return { errorCode: groupErrorCode(set), errorMessage: set.detail, responses: [] };
+    if (!set.ok)
+      return { errorCode: shareGroupErrorCode(set), errorMessage: set.detail, responses: [] };
     const moved = responses.flatMap(({ topicName: topic, partitions }) =>
       partitions.some((one) => one.errorCode === 0) ? { topic } : [],
     );
