@@ -300,6 +300,7 @@ export class LocalBroker implements Broker {
       ...(journal.outdated === null ? [] : [journal.outdated]),
       ...lostStateWarning(journal, logs),
       ...this.#parts.warnings(),
+      ...this.#parts.retention.warnings(),
       ...this.#parts.compaction.warnings(),
       ...fullPeersWarning(fullPeers(host)),
       ...unfitPeersWarning(host),

@@ -16,7 +16,7 @@ import { placeOf } from "../cluster/initial-members.ts";
 import { hasMajority, idsOf } from "../cluster/layout.ts";
 import type { TripTimes } from "../consensus/liveness/round-trips.ts";
 import type { Replica } from "../consensus/replica.ts";
-import { Fault } from "../errors.ts";
+import { Fault, faultOf } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
 import { majorityOf } from "../majority.ts";
 import { emptyBounds, type PartitionBounds } from "../partition/append.ts";
@@ -243,13 +243,13 @@ export class PartitionLogs {
     return this.#parts.partitions.peek(logId)?.bytes ?? 0;
   }
 
-  /** Drops whole entries from the front by age and size; false when it could not. The leader alone cuts: an idle log
+  /** Drops whole entries from the front by age and size. Throws Fault. The leader alone cuts: an idle log
    *  that nobody leads since a restart is woken by any voter that has something to drop. The preferred leader may be down,
    *  or lack those records. */
-  async cut(logId: string, keep: Keep): Promise<boolean> {
-    if (!(await this.isCutDue(logId, keep))) return true;
+  async cut(logId: string, keep: Keep): Promise<void> {
+    if (!(await this.isCutDue(logId, keep))) return;
     const done = await (await this.host(logId))?.applyRetention(keep);
-    return done === undefined || done.ok || done.code === "not_leader_or_follower";
+    if (done?.ok === false && done.code !== "not_leader_or_follower") throw faultOf(done);
   }
 
   /** Whether cut() would drop something. Opens no partition. */

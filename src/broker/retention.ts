@@ -10,6 +10,7 @@ import type { TopicSettings } from "../cluster/topic-settings.ts";
 import type { Controller } from "../cluster/controller.ts";
 import { topicIdOf } from "../consensus/identity.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
+import { Fault } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
 import { within, type Timer, type World } from "../world.ts";
 import type { Keep } from "../partition/partition.ts";
@@ -54,6 +55,9 @@ export class Retention {
   #round: Promise<void> | null = null;
   /** Logs whose cut is under way, perhaps since an earlier round. */
   readonly #cutting = new Set<string>();
+  /** The first fault of the disk since the last round ended, and that before. */
+  #meeting: string | null = null;
+  #met: string | null = null;
   #stopped = false;
   rounds = 0;
   /** Partitions that could not be looked at or cut, and rounds that were left out. */
@@ -75,6 +79,7 @@ export class Retention {
   run(): Promise<void> {
     this.#round ??= this.#runOnce().finally(() => {
       this.#round = null;
+      [this.#met, this.#meeting] = [this.#meeting, null];
     });
     return this.#round;
   }
@@ -85,6 +90,11 @@ export class Retention {
     this.#timer?.cancel();
     this.#earlyTimer?.cancel();
     await this.#round;
+  }
+
+  /** A segment that cannot be read does not show in the journal's health, as the disk's other faults do. */
+  warnings(): readonly string[] {
+    return this.#met === null ? [] : [`the last retention failed on this node, ${this.#met}`];
   }
 
   #runAfter(waitMs: number): void {
@@ -152,11 +162,18 @@ export class Retention {
   async #cut(logId: string, keep: Keep): Promise<boolean> {
     if (this.#cutting.has(logId)) return false;
     this.#cutting.add(logId);
-    return await this.#parts.logs
-      .cut(logId, keep)
-      // The disk's fault shows in the journal's health; the next round tries again.
-      .catch(() => false)
-      .finally(() => this.#cutting.delete(logId));
+    const { logs } = this.#parts;
+    try {
+      await logs.cut(logId, keep);
+      return true;
+    } catch (error) {
+      // The next round tries again.
+      if (error instanceof Fault && error.code === "storage_failed")
+        this.#meeting ??= `first for ${logs.nameOf(logId)}: ${error.message}`;
+      return false;
+    } finally {
+      this.#cutting.delete(logId);
+    }
   }
 }
 

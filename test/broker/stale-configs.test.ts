@@ -1,7 +1,8 @@
 // A node that has lost only its line to the controller's leader still replicates and leads partitions, with the configs of before.
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { granted } from "../../src/errors.ts";
+import { storageFault } from "../../src/journal/disk.ts";
 import { keyedBatch } from "../mirror/sites.ts";
 import { keepLeaders } from "../cluster/kept-leaders.ts";
 import { batchOf } from "./batches.ts";
@@ -108,3 +109,25 @@ test("a slow cut is no failure until it lasts into the next round", async () => 
   };
   expect([await failuresAfter(1), await failuresAfter(2)]).toEqual([0, 1]);
 });
+
+test.each(["retentionDue", "applyRetention"])(
+  "a node warns while its disk fails the retention, in %s",
+  async (step) => {
+    const cluster = await BrokerCluster.of(1);
+    const { broker, journal } = cluster.node(1);
+    const configs = { "retention.ms": "1" };
+    granted(await cluster.until(broker.topics.create({ name: "t", replicas: [[1]], configs })));
+    granted(await cluster.until(cluster.append(1, "t", ["a"])));
+    await cluster.world.run(1_000);
+    const fault = storageFault("read", new Error("EIO"));
+    const looks = spyOn(journal, "retentionPoint").mockImplementation(() => Promise.reject(fault));
+    if (step === "applyRetention") spyOn(broker.internals.logs, "isCutDue").mockResolvedValue(true);
+    await cluster.until(broker.runRetention());
+    expect(broker.warnings()).toEqual([
+      `the last retention failed on this node, first for t-0: ${fault.message}`,
+    ]);
+    looks.mockRestore();
+    await cluster.until(broker.runRetention());
+    expect(broker.warnings()).toEqual([]);
+  },
+);
