@@ -271,7 +271,8 @@ export function unknownTopic(call: RouteContext, topic = call.topic): Refusal {
   if (fault !== null)
     return refuse("unknown_topic_or_partition", `Such a topic cannot exist: ${fault}`);
   // A curl line would lack the key and the authority, which `rivulet` finds by itself.
-  if ("ok" in refusal && context.request.headers["authorization"] !== undefined) return refusal;
+  const { authorization, "user-agent": agent } = context.request.headers;
+  if ("ok" in refusal && (authorization !== undefined || agent === "rivulet")) return refusal;
   const quoted = JSON.stringify({ name: topic }).replaceAll("'", "\\u0027");
   const detail = `Topic ${JSON.stringify(topic)} does not exist; create it: curl --json '${quoted}' ${reachedAt(context)}/v1/topics`;
   return refuse("unknown_topic_or_partition", detail);

@@ -95,6 +95,8 @@ export class Client {
     const unsafe = climbingFault(method, path);
     if (unsafe !== null) throw new Failure(unsafe);
     const headers: Record<string, string> = { accept: "application/json", ...ask.headers };
+    // The node then advises commands, and no curl lines.
+    headers["user-agent"] = "rivulet";
     if (body !== undefined) headers["content-type"] = "application/json";
     const text = body === undefined || typeof body === "string" ? body : JSON.stringify(body);
     try {

@@ -28,7 +28,9 @@ describe("topics", () => {
     expect(json.partitions).toBe(3);
     expect(json.configList.filter(({ source }) => source === "topic")).toEqual([]);
     expect((await run(`topics delete ${topic}`)).code).toBe(0);
-    expect((await run(`topics describe ${topic}`)).err).toContain("unknown_topic_or_partition");
+    expect((await run(`topics describe ${topic}`)).err).toContain(
+      "rivulet topics create NAME (unknown_topic_or_partition)",
+    );
   });
 
   test("are described with all their partitions, however many", async () => {

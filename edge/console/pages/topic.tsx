@@ -15,7 +15,7 @@ import { GroupTable } from "./groups.tsx";
 import { TopicPartitions } from "./topic-partitions.tsx";
 import { TopicRecords } from "./topic-records.tsx";
 import { TopicSettings } from "./topic-settings.tsx";
-import { may } from "../session.ts";
+import { may, mayCreateTopics } from "../session.ts";
 
 /** Each with the actions on the topic of which it needs one. */
 const tabNeeds = {
@@ -28,6 +28,8 @@ const tabNeeds = {
 export function TopicPage({ name }: { readonly name: string }) {
   const { value: topic, problem } = useAnswer<Topic>(v1(["topics", name]), 5_000);
   const stats = useAnswer<Stats>(topic && v1(["stats"], { topic: name })).value;
+  if (topic === null && problem?.code === "unknown_topic_or_partition")
+    return <NoSuchTopic name={name} />;
   if (topic === null) return <Missing title={name}>{problem?.message ?? "Loading"}</Missing>;
   const tabs = Object.entries(tabNeeds).flatMap(([title, needs]) =>
     needs.some((action) => may(action, "topic")) ? title : [],
@@ -77,5 +79,19 @@ export function TopicPage({ name }: { readonly name: string }) {
       {tab === "Settings" && <TopicSettings topic={topic} stats={own} />}
       {param("do") === "write" && <WriteRecord topic={name} />}
     </div>
+  );
+}
+
+/** The node's own words are for a terminal. */
+function NoSuchTopic({ name }: { readonly name: string }) {
+  return (
+    <Missing title={name}>
+      There is no such topic.{" "}
+      {mayCreateTopics() && (
+        <a class="link" href={`${href("topics")}?do=create`}>
+          New topic
+        </a>
+      )}
+    </Missing>
   );
 }
