@@ -110,7 +110,8 @@ export class Client {
   }
 }
 
-const doubtHint = (method = "GET"): string =>
+/** What follows a refusal that does not rule the change out. */
+export const doubtHint = (method = "GET"): string =>
   method === "GET" ? "" : "\nThe request may have taken effect: look before you repeat it";
 
 const sendsAway = (code: unknown) => code === "shutting_down" || code === "security_metadata_stale";

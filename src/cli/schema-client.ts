@@ -2,7 +2,15 @@
 
 import { reasonsIn, type SchemaVersion } from "../../edge/contract/schema-text.ts";
 import { isObject } from "../parsed-json.ts";
-import { Client, describeProblem, everyRefusal, segment, type Ask, type Target } from "./client.ts";
+import {
+  Client,
+  describeProblem,
+  doubtHint,
+  everyRefusal,
+  segment,
+  type Ask,
+  type Target,
+} from "./client.ts";
 import { Failure } from "./failure.ts";
 
 const pageItems = 500;
@@ -28,9 +36,10 @@ export class SchemaClient {
     if (!isObject(json) || typeof json.message !== "string")
       throw new Failure(describeProblem(status, json, "The registry"));
     if (status === 409) throw new Failure(notCompatible(json.message));
-    throw new Failure(
-      describeProblem(status, { detail: json.message, code: String(json.error_code) }, ""),
-    );
+    const problem = { detail: json.message, code: String(json.error_code) };
+    // Confluent's refusals do not tell their side effects.
+    const hint = status >= 500 ? doubtHint(ask.method) : "";
+    throw new Failure(describeProblem(status, problem, "") + hint);
   }
 
   version(subject: string, version: number | string | null, query = ""): Promise<SchemaVersion> {

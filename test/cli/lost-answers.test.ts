@@ -2,6 +2,7 @@
 
 import { expect, test } from "bun:test";
 import { Client } from "../../src/cli/client.ts";
+import { SchemaClient } from "../../src/cli/schema-client.ts";
 import { runLine } from "./memory-terminal.ts";
 
 test.each([
@@ -48,3 +49,14 @@ test.each([
     expect(told.includes("may have taken effect")).toBe(isInDoubt);
   },
 );
+
+test.each([
+  ["DELETE", 503, true],
+  ["DELETE", 404, false],
+  ["GET", 503, false],
+] as const)("%s that the registry answers with %d likewise: %p", async (method, status, wanted) => {
+  const fetch = async () => Response.json({ error_code: status, message: "No" }, { status });
+  const asking = new SchemaClient({ url: "http://node", fetch }).ask("/subjects/s", { method });
+  const told = await asking.then(() => "", String);
+  expect(told.includes("may have taken effect")).toBe(wanted);
+});
