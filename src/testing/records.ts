@@ -1,6 +1,7 @@
 // Records as tests write and read them, over the HTTP door.
 
 import { fetchFrom, realTime } from "./surroundings.ts";
+import { isObject } from "../parsed-json.ts";
 import { sleep } from "../world.ts";
 
 export interface TestRecord {
@@ -66,7 +67,7 @@ export async function readTopic(
   }
 }
 
-/** null while there is no such topic. */
+/** null while there is no such topic, or a refusal may pass in the time that is left. */
 async function readPage(
   url: string,
   topic: string,
@@ -87,6 +88,7 @@ async function readPage(
   const json: unknown = await response.json();
   if (response.status === 200) return json as Page;
   if (response.status === 404 && options.waitMsMax > 0) return null;
+  if (options.waitMs > 0 && isObject(json) && json.retryable === true) return null;
   throw new Error(`Reading ${topic} answered ${response.status}: ${JSON.stringify(json)}`);
 }
 

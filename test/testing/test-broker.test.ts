@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Kafka, logLevel } from "kafkajs";
 import { startBroker, startCluster } from "../../src/testing/index.ts";
+import { readTopic } from "../../src/testing/records.ts";
 import { sparePort } from "../../src/testing/spare-port.ts";
 import { TestClient } from "../../src/testing/test-client.ts";
 import { ownTmpdir } from "./own-tmpdir.ts";
@@ -176,4 +177,21 @@ test.each([startBroker, startCluster])(
 test("spare ports differ, also when many ask at once", async () => {
   const ports = await Promise.all(Array.from({ length: 150 }, () => sparePort()));
   expect(new Set(ports).size).toBe(150);
+});
+
+test.each([
+  [true, "[]"],
+  [false, "answered 503"],
+])("a wait for records outlasts a refusal that is retryable: %p", async (retryable, wanted) => {
+  let asked = 0;
+  using door = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: () =>
+      ++asked === 1
+        ? Response.json({ retryable }, { status: 503 })
+        : Response.json({ records: [], cursor: "c", partitions: [] }),
+  });
+  const waiting = readTopic(door.url.origin, "t", { enough: () => asked > 1, waitMsMax: 15_000 });
+  expect(await waiting.then(JSON.stringify, String)).toContain(wanted);
 });
