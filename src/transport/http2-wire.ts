@@ -4,6 +4,7 @@
 // peer).
 // Left to others: hello and proofs, reconnecting, deadlines.
 
+import { subscribe } from "node:diagnostics_channel";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import { appendPiece } from "../bytes/join.ts";
 import type { Fault } from "../errors.ts";
@@ -25,6 +26,13 @@ import {
 import type { StripeName } from "./stripes.ts";
 import type { Lane } from "./transport.ts";
 
+// Whoever listens at a peer's address can open a stream, which has an even id. Bun 1.4 makes one of a mere head and shows it
+// only here, just before its error would end the process.
+subscribe("http2.client.stream.error", (message) => {
+  const { stream } = message as { stream: ClientHttp2Stream };
+  if (stream.id !== undefined && stream.id % 2 === 0) stream.on("error", () => undefined);
+});
+
 export class Http2Wire implements PeerClient {
   readonly protocol = "HTTP/2";
   readonly #target: WireTarget;
@@ -41,7 +49,10 @@ export class Http2Wire implements PeerClient {
     this.#world = world;
     const { tls } = target;
     try {
-      this.#session = connect(originOf(target), tls === null ? {} : clientTls(tls));
+      this.#session = connect(originOf(target), {
+        ...(tls !== null && clientTls(tls)),
+        settings: { enablePush: false },
+      });
     } catch (why) {
       // No URL can name the host. One mistyped address in the metadata must not end every member, at every start.
       this.#ended = unreachable(target, why);

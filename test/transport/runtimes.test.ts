@@ -1,7 +1,8 @@
 // Bun with Bun, Bun with Deno, Deno with Deno: the same lanes, in processes that can really be killed.
 
 import { afterEach, describe, expect, test } from "bun:test";
-import { connect } from "node:net";
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { until } from "../world/real-time.ts";
 import { ChildNode, type Runtime } from "./child-node.ts";
 import { tlsOf } from "./certificates.ts";
@@ -109,6 +110,32 @@ describe.each(["bun", "deno"] as const)("a node on %s", (runtime) => {
     }
     expect(await node.stats()).toMatchObject({ packets: 0 });
   }, 60_000);
+
+  test.each([
+    ["a head", frameOf({ type: 1, flags: 4, stream: 2 }, "88")],
+    ["a push", frameOf({ type: 5, flags: 4, stream: 1 }, "00000002828684410161")],
+  ])(
+    "outlives a stranger at a peer's address who opens a stream by %s",
+    async (_, opening) => {
+      const node = await new ChildNode(runtime, { nodeId: 1 }).ready();
+      nodes.push(node);
+      const frames = [frameOf({ type: 4 }), opening, frameOf({ type: 7 }, "7fffffff00000002")];
+      let calls = 0;
+      const stranger = createServer((socket) => {
+        calls += 1;
+        socket.on("error", () => undefined);
+        // The hello's stream must be open, and its body is the first that is not compressed.
+        socket.on("data", (read) => read.includes("lanes") && socket.end(Buffer.concat(frames)));
+      }).unref();
+      await once(stranger.listen(0, "127.0.0.1"), "listening");
+      const { port } = stranger.address() as AddressInfo;
+      node.setPeers([{ nodeId: 2, host: "127.0.0.1", port }]);
+      await until(() => calls > 3, "the node to call again");
+      expect(await node.stats()).toMatchObject({ packets: 0 });
+      stranger.close();
+    },
+    60_000,
+  );
 
   test("ends a stranger's frames that it is not told of, long before its time is over", async () => {
     const node = await new ChildNode(runtime, { nodeId: 1 }).ready();

@@ -12,6 +12,12 @@ import { createHttp2Transport } from "../../src/transport/http2-transport.ts";
 import type { InPacket, Lane, Peer } from "../../src/transport/transport.ts";
 import { systemWorld } from "../../src/world.ts";
 
+// As a node does. Bun would go on while this module awaits.
+process.on("uncaughtException", (error) => {
+  console.error(error);
+  process.exit(70);
+});
+
 verifyChainsOnDeno();
 
 interface Command {
