@@ -33,6 +33,9 @@ subscribe("http2.client.stream.error", (message) => {
   if (stream.id !== undefined && stream.id % 2 === 0) stream.on("error", () => undefined);
 });
 
+/** On Bun such streams take 70 bytes of memory for each byte sent: 2 GB in a minute. */
+const strangeStreamsLookMs = 20;
+
 export class Http2Wire implements PeerClient {
   readonly protocol = "HTTP/2";
   readonly #target: WireTarget;
@@ -43,6 +46,7 @@ export class Http2Wire implements PeerClient {
   readonly #ends = new Set<(why: Fault) => void>();
   #ended: Fault | null = null;
   #reached = false;
+  #requests = 0;
 
   constructor(target: WireTarget, world: World) {
     this.#target = target;
@@ -96,6 +100,18 @@ export class Http2Wire implements PeerClient {
         else resolve({ status, body: Buffer.concat(parts) });
       });
       stream.end(body);
+      this.#refuseStrangeStreams(stream);
+    });
+  }
+
+  /** While a question is open, nobody knows who answers. Bun tells of that side's streams only by the id that it would give next. */
+  #refuseStrangeStreams(question: ClientHttp2Stream): void {
+    this.#world.setTimer(strangeStreamsLookMs, () => {
+      const session = this.#session!;
+      if (session.destroyed) return;
+      if ((session.state.nextStreamID ?? 0) > 2 * this.#requests + 1)
+        this.#end(unreachable(this.#target, "it opens streams of its own"));
+      else if (!question.closed) this.#refuseStrangeStreams(question);
     });
   }
 
@@ -149,6 +165,7 @@ export class Http2Wire implements PeerClient {
       return null;
     }
     this.#ends.add(onEnd);
+    this.#requests += 1;
     const stream = this.#session!.request({ ":method": "POST", ":path": path, ...headers });
     const end = (why: unknown): void => {
       this.#ends.delete(onEnd);
