@@ -13,6 +13,9 @@ import { systemWorld, within, type World } from "../world.ts";
 import { isObject, jsonOrNull } from "../parsed-json.ts";
 import { Failure } from "./failure.ts";
 
+/** With this header a node advises commands, and no curl lines. */
+export const asCommand = { "user-agent": "rivulet" } as const;
+
 /** One answer; `json` is null when the body is none. */
 export interface Answer {
   readonly status: number;
@@ -94,9 +97,11 @@ export class Client {
   async send(path: string, { method = "GET", signal, body, ...ask }: Ask = {}): Promise<Response> {
     const unsafe = climbingFault(method, path);
     if (unsafe !== null) throw new Failure(unsafe);
-    const headers: Record<string, string> = { accept: "application/json", ...ask.headers };
-    // The node then advises commands, and no curl lines.
-    headers["user-agent"] = "rivulet";
+    const headers: Record<string, string> = {
+      accept: "application/json",
+      ...asCommand,
+      ...ask.headers,
+    };
     if (body !== undefined) headers["content-type"] = "application/json";
     const text = body === undefined || typeof body === "string" ? body : JSON.stringify(body);
     try {

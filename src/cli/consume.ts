@@ -25,7 +25,7 @@ import { parseZonedTime } from "../iso-time.ts";
 import { CursorWriter, readCursor } from "../records/cursor.ts";
 import { systemWorld } from "../world.ts";
 import { word } from "../shell-word.ts";
-import { describeProblem, segment, unreachable, urlsOf } from "./client.ts";
+import { asCommand, describeProblem, segment, unreachable, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { escapeControls } from "./format.ts";
@@ -63,6 +63,7 @@ export async function consume(call: Invocation): Promise<number> {
   const client = connect(urls, {
     token: call.options.token,
     fetch: call.options.fetch,
+    headers: asCommand,
     signal,
     // Without a wait: another node is asked.
     onRetry: (error, delayMs) => void (delayMs > 0 && told.failed(error)),

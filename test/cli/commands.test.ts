@@ -116,6 +116,10 @@ describe("produce and consume", () => {
     expect((await run(`consume ${topic} --from 2 ${flag}`)).err).toContain("add --partition N");
   });
 
+  test("advise the command that makes an unknown topic", async () => {
+    expect((await run(`consume ${fresh()} --until-end`)).err).toContain("rivulet topics create");
+  });
+
   test("name the line that the node refuses", async () => {
     const input = '{"value":"a"}\n{"vale":"b"}\n';
     const { err } = await run(`produce ${fresh()} --format json`, { input });
