@@ -10,7 +10,7 @@ import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { BackwardReader } from "./backward-reader.ts";
-import { CursorWriter } from "../../src/records/cursor.ts";
+import { CursorWriter, readCursor } from "../../src/records/cursor.ts";
 import { filterAhead } from "./filter-ahead.ts";
 import { partText, withFetched, type PageRoom } from "./page.ts";
 import { boundsOf, logStartBehind, outOfRange, parseTime } from "./positions.ts";
@@ -32,10 +32,15 @@ export interface BackwardRequest extends PageRoom {
 }
 
 /** `before` as the start of a read forwards, which is the same place. */
-export function placeOfBefore(before: string): StartQuery {
+export function placeOfBefore(before: string): StartQuery | Refusal {
   if (before === "latest") return { from: before };
   if (/^\d{1,16}$/.test(before)) return { offset: Number(before) };
-  return parseTime(before) === null ? { cursor: before } : { timestamp: before };
+  if (parseTime(before) !== null) return { timestamp: before };
+  if (readCursor(before) !== null) return { cursor: before };
+  return refuse(
+    "invalid_request",
+    "before must be latest, an offset, a time as RFC 3339 (2026-01-31T00:00:00Z) or an undamaged cursor",
+  );
 }
 
 export async function readBackwards(

@@ -174,6 +174,7 @@ function read(call: ReadCall, waitMs: number, consistency = call.consistency): A
   const otherwise = "earliest";
   const { seen, isolation } = call;
   const place = query.before === undefined ? query : placeOfBefore(query.before);
+  if ("ok" in place) return call.refuse(place);
   const asked = {
     view,
     query: place,

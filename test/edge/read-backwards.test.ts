@@ -165,6 +165,11 @@ test.each([
   expect((await node.ask(`GET ${await topicOf([letters])}/records?${query}`)).json.code).toBe(code);
 });
 
+test("a day without a time is told what `before` takes", async () => {
+  const { json } = await node.ask(`GET ${await topicOf([letters])}/records?before=2026-01-31`);
+  expect(json).toMatchObject({ status: 400, detail: expect.stringContaining("RFC 3339") });
+});
+
 test("as=raw is a download whatever the record says, and as=preview cuts between characters", async () => {
   const value = `<script>a${"€".repeat(100_000)}`;
   const path = await topicOf([
