@@ -148,8 +148,13 @@ function whyClientsRefuse(cert: string, now: number): string | null {
 }
 
 /** The runtime would use the certificates before the cut, without a word. */
-const isCutShort = (pem: string | undefined): boolean =>
-  pem !== undefined && !/-----END [^-]+-----/.test(pem.slice(pem.lastIndexOf("-----BEGIN")));
+function isCutShort(pem: string | undefined): boolean {
+  if (pem === undefined) return false;
+  const begin = "-----BEGIN";
+  const lastLine = pem.slice(pem.lastIndexOf("\n") + 1);
+  if (lastLine !== "" && begin.startsWith(lastLine)) return true;
+  return !/-----END [^-]+-----/.test(pem.slice(pem.lastIndexOf(begin)));
+}
 
 /** Throws Fault invalid_config. */
 export function readPem(path: string): string {

@@ -85,9 +85,12 @@ test.each(["ca", "clientCa"] as const)("a %s file that is cut short drops no aut
   const whole = tlsOf("first").ca + tlsOf("other").ca;
   writeFileSync(path, whole);
   const files = new CertificateFiles({ [part]: path });
-  writeFileSync(path, whole.slice(0, -100));
-  files.reload(Date.now(), silentLog);
-  expect(files[part]).toBe(whole);
+  const second = tlsOf("first").ca.length;
+  for (const end of [-100, second + 1, second + 5, second + 9]) {
+    writeFileSync(path, whole.slice(0, end));
+    files.reload(Date.now(), silentLog);
+    expect(files[part]).toBe(whole);
+  }
 });
 
 const askedAt = (host: string, given = {}) => {
