@@ -36,6 +36,10 @@ test.each([
   ["STRING", "[]", "type_mismatch"],
   ["STRUCT<p INT>", '{"q":1}', "unknown_column"],
   ["DECIMAL(3, 1)", "1.25", "invalid_value"],
+  ["DECIMAL(3, 1)", '"1.25"', "invalid_value"],
+  ["DECIMAL(3, 1)", '"1,5"', "type_mismatch"],
+  ["DECIMAL(3, 1)", '""', "type_mismatch"],
+  ["INT", '"1"', "type_mismatch"],
 ])("a JSON row's %s refuses %s", async (type, json, code) => {
   expect(await inserted(type, json).catch((error: unknown) => error)).toMatchObject({ code });
 });
@@ -48,6 +52,13 @@ test("a JSON row's DECIMAL takes an exponent, as JSON.stringify() writes one", a
     expect(await inserted("DECIMAL(16, 8)", json).catch(({ name }: Error) => name)).toBe(
       "SqlError",
     );
+});
+
+test("a JSON row's DECIMAL takes a text, as ksqlDB's Java client writes a BigDecimal", async () => {
+  const texts = '["12345678901234567890.13","-007","1E-8","1.5E+3","0E-8"]';
+  expect(await inserted("ARRAY<DECIMAL(28, 8)>", texts)).toBe(
+    "[12345678901234567890.13000000,-7.00000000,0.00000001,1500.00000000,0.00000000]",
+  );
 });
 
 test("a JSON row's names are not looked for among all columns and fields", () => {

@@ -54,6 +54,9 @@ function expressionOf(json: unknown, type: SqlType): Expression {
   if (json === null) return { kind: "null" };
   if (typeof json === "boolean") return { kind: "boolean", value: json };
   if (typeof json === "string") {
+    // So ksqlDB's Java client sends a BigDecimal.
+    if (type.kind === "DECIMAL" && /^-?\d+(\.\d+)?(e[+-]?\d+)?$/i.test(json))
+      return { kind: "decimal", text: json };
     const args = [json, "base64"].map((value) => ({ kind: "string", value }) as const);
     return type.kind === "BYTES" ? { kind: "call", name: "TO_BYTES", args } : args[0];
   }
