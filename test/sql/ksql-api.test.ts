@@ -309,6 +309,15 @@ test("a comma in a name does not give a row the columns of its neighbour", async
   expect((await broker.waitFor("commas", 2))[1].json()).toMatchObject({ A: 3, "B,C": 4 });
 }, 60_000);
 
+test("a view's query names one topic, or ksqlDB's Java client refuses the whole answer", async () => {
+  const ksql = `CREATE STREAM seen (id INT) WITH (KAFKA_TOPIC='seen', VALUE_FORMAT='JSON', PARTITIONS=1);
+    CREATE VIEW sights AS SELECT COUNT(*) AS n FROM seen; SHOW QUERIES; DESCRIBE seen; DROP VIEW sights;`;
+  const [, , { queries }, { sourceDescription }] = await (await post("/ksql", { ksql })).json();
+  const query = expect.objectContaining({ sinks: ["SIGHTS"], sinkKafkaTopics: [""] });
+  expect(queries).toContainEqual(query);
+  expect(sourceDescription.readQueries).toEqual([query]);
+}, 60_000);
+
 test("a variable keeps the digits of a long", async () => {
   const body = '{"ksql":"SHOW VARIABLES;","sessionVariables":{"id":9007199254740993}}';
   expect(await (await post("/ksql", body)).text()).toContain('"9007199254740993"');

@@ -216,12 +216,12 @@ const states = {
 } as const;
 
 function runningQuery({ query: { id, text, sink }, state }: QueryFacts): object {
-  const sinkKafkaTopics = sink.topic === undefined ? [] : [sink.topic.name];
   return {
     id,
     queryString: text,
     sinks: [sink.name],
-    sinkKafkaTopics,
+    // A view has none, but ksqlDB's Java client refuses the whole answer unless there is exactly one.
+    sinkKafkaTopics: [sink.topic?.name ?? ""],
     statusCount: { [states[state]]: 1 },
     queryType: "PERSISTENT",
     state: states[state],
