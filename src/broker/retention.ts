@@ -55,9 +55,10 @@ export class Retention {
   #round: Promise<void> | null = null;
   /** Logs whose cut is under way, perhaps since an earlier round. */
   readonly #cutting = new Set<string>();
-  /** The first fault of the disk since the last round ended, and that before. */
-  #meeting: string | null = null;
-  #met: string | null = null;
+  /** The disk's first fault since the last round ended. */
+  #newFault: string | null = null;
+  /** What #newFault was at that end. */
+  #lastFault: string | null = null;
   #stopped = false;
   rounds = 0;
   /** Partitions that could not be looked at or cut, and rounds that were left out. */
@@ -79,7 +80,7 @@ export class Retention {
   run(): Promise<void> {
     this.#round ??= this.#runOnce().finally(() => {
       this.#round = null;
-      [this.#met, this.#meeting] = [this.#meeting, null];
+      [this.#lastFault, this.#newFault] = [this.#newFault, null];
     });
     return this.#round;
   }
@@ -94,7 +95,9 @@ export class Retention {
 
   /** A segment that cannot be read does not show in the journal's health, as the disk's other faults do. */
   warnings(): readonly string[] {
-    return this.#met === null ? [] : [`the last retention failed on this node, ${this.#met}`];
+    return this.#lastFault === null
+      ? []
+      : [`the last retention failed on this node, ${this.#lastFault}`];
   }
 
   #runAfter(waitMs: number): void {
@@ -169,7 +172,7 @@ export class Retention {
     } catch (error) {
       // The next round tries again.
       if (error instanceof Fault && error.code === "storage_failed")
-        this.#meeting ??= `first for ${logs.nameOf(logId)}: ${error.message}`;
+        this.#newFault ??= `first for ${logs.nameOf(logId)}: ${error.message}`;
       return false;
     } finally {
       this.#cutting.delete(logId);
