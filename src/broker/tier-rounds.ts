@@ -155,10 +155,10 @@ export class TierRounds {
       : [() => this.#clear(topic, partition, tiering)];
     const retentionMs = () => this.#agreedRetentionMs(topic);
     const sweep = () => tiering.sweep(() => this.#catchUp(), retentionMs);
-    for (const step of steps) if (tiering.isCurrent) await this.#attempt(step);
+    for (const step of steps) if (tiering.isCurrent) await this.#attempt(step, tiering);
     if (!tiering.isCurrent || this.#sweeping.has(logId)) return;
     this.#sweeping.add(logId);
-    void this.#attempt(sweep).finally(() => this.#sweeping.delete(logId));
+    void this.#attempt(sweep, tiering).finally(() => this.#sweeping.delete(logId));
   }
 
   /** This node's metadata may be from before retention was made longer. */
@@ -287,12 +287,14 @@ export class TierRounds {
     throw new Fault("unknown_topic_or_partition", `No deleted topic has the id ${topicId}`);
   }
 
-  async #attempt(step: () => Promise<void>): Promise<void> {
+  /** Behind the end of its term a step may miss objects: a successor, or the purge of the topic, has deleted them. */
+  async #attempt(step: () => Promise<void>, tiering?: PartitionTiering): Promise<void> {
     try {
       if (!this.#isClosed) await step();
     } catch (error) {
       if (!(error instanceof Fault)) throw error;
-      this.#report("step", error);
+      const isLate = error.code === "tier_unavailable" && tiering?.isCurrent === false;
+      if (!isLate) this.#report("step", error);
     }
   }
 

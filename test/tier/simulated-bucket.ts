@@ -28,7 +28,7 @@ export class SimulatedBucket implements ObjectStore {
   }
 
   /** The next such request takes effect only after release(). */
-  hold(verb: "put" | "list") {
+  hold(verb: "put" | "get" | "list") {
     const { promise, resolve: release } = Promise.withResolvers<void>();
     const held = { release, isReached: false };
     this.#holds.set(verb, () => {

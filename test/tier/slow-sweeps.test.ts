@@ -134,3 +134,22 @@ test("a sweep spares a later upload that begins before the manifest's start", ()
   site.run(2_000);
   site.readAll();
 });
+
+test.each<[string, number, (site: TieredSite) => Promise<unknown>]>([
+  ["the purge of its topic", 1, ({ broker }) => broker.topics.delete("t")],
+  ["a successor", 4, ({ broker }) => broker.cluster.reassign([{ ...place, nodes: [2, 3, 4] }])],
+])("a sweep that loses its objects to %s is no failure", (_, nodes, overtake) => {
+  using site = new TieredSite(1, nodes, { "local.retention.bytes": "-2" });
+  site.fill(30);
+  site.until("some are uploaded", () => site.keys >= 4);
+  site.run(2_000);
+  const get = site.eu.hold("get");
+  site.alter({ "remote.storage.enable": "false", "remote.log.delete.on.disable": "true" });
+  site.until("the sweep reads an object", () => get.isReached);
+  site.await(overtake(site));
+  site.until("the bucket is empty", () => site.keys === 0);
+  get.release();
+  site.run(1_000);
+  expect(site.faults).toEqual([]);
+  expect(site.broker.metrics()["tier_task_failures_total"]).toBe(0);
+});
