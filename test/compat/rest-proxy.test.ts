@@ -328,11 +328,13 @@ test("v3 reports each record of a stream while the stream is open, and goes on b
   const reports = response.body!.pipeThrough(new TextDecoderStream()).values();
   const first = JSON.parse((await reports.next()).value!) as unknown;
   expect(first).toMatchObject({ error_code: 200, offset: 0, value: { type: "STRING", size: 2 } });
-  send('NARY","data":"?"}}\n{"valeu":1}{"key":{"type":"JSON","data":[1]}} [');
+  send('NARY","data":"?"}}\n{"valeu":1}{"headers":[{"name":"a","valeu":"eA=="}]}');
+  send('{"key":{"type":"JSON","data":[1]}} [');
   void writer.close();
   const rest = (await Array.fromAsync(reports)).join("").trim().split("\r\n");
   expect(rest.map((line) => JSON.parse(line) as unknown)).toMatchObject([
     { error_code: 400 },
+    { error_code: 422 },
     { error_code: 422 },
     { error_code: 200, offset: 1 },
     { error_code: 400, message: "A record must be a JSON object" },

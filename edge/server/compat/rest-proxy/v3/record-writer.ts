@@ -8,7 +8,7 @@ import { encodeUtf8, ownText } from "../../../../../src/bytes/unicode.ts";
 import { faultOf, granted } from "../../../../../src/errors.ts";
 import { limits } from "../../../../../src/limits.ts";
 import { recordParts, withoutIds, type RecordPart } from "../../../../../src/records/schema-id.ts";
-import { int32, objectOf, oneOf, text } from "../../../../../src/registry/json-fields.ts";
+import { int32, oneOf, text } from "../../../../../src/registry/json-fields.ts";
 import { parseTime } from "../../../positions.ts";
 import type { RecordInput } from "../../../record-json.ts";
 import type { RouteContext } from "../../../route-context.ts";
@@ -49,7 +49,7 @@ const readRecord = exactObjectOf({
   // Of an entry of a batch.
   id: text,
   partition_id: natural,
-  headers: listUpTo(limits.headersPerRecordMax, objectOf({ name: text, value: text })),
+  headers: listUpTo(limits.headersPerRecordMax, exactObjectOf({ name: text, value: text })),
   key: readPart,
   value: readPart,
   timestamp(value, at) {
