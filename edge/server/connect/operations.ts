@@ -6,6 +6,7 @@ import type { ConnectorAdmin, StoredConnector } from "../../../src/connect/conne
 import type { Checked, ConnectorOffset } from "../../../src/connect/connector-spec.ts";
 import { Fault } from "../../../src/errors.ts";
 import type { Target } from "../../../src/jobs/job.ts";
+import { isObject } from "../../../src/parsed-json.ts";
 import { version } from "../../../src/version.ts";
 import type { Line, Reply, Request } from "./request.ts";
 
@@ -226,7 +227,7 @@ function offsetsIn(body: unknown): ConnectorOffset[] {
 }
 
 function isFlat(value: unknown): boolean {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) return false;
+  if (!isObject(value)) return false;
   return Object.values(value).every((member) => member === null || typeof member !== "object");
 }
 
