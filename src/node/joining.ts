@@ -12,8 +12,10 @@ import { join } from "node:path";
 import { isUntrusted } from "../../edge/client/attempt.ts";
 import { connect, RivuletError, type Fetch } from "../../edge/client/client.ts";
 import { parseAddress } from "../address.ts";
+import { bodyOf } from "../bytes/answer-body.ts";
 import { codes, Fault, fetchMessageOf } from "../errors.ts";
 import type { JoinAnswer, JoinRequest } from "../cluster/membership.ts";
+import { isObject, jsonOrNull } from "../parsed-json.ts";
 import { abortAfter, sleep, type World } from "../world.ts";
 import { readOrNull, writeWhole } from "./data-folder.ts";
 import type { Log } from "./logs.ts";
@@ -22,6 +24,8 @@ import type { Log } from "./logs.ts";
 export const joinPatienceMs = 20_000;
 const pauseMs = 250;
 const askMsMax = 5_000;
+/** Anybody may listen at a URL. A node is told in about 400 bytes. */
+const answerBytesMax = 4 * 2 ** 20;
 /** How often a person is told what is waited for. */
 const tellMs = 5_000;
 const untrustedHint =
@@ -171,7 +175,7 @@ async function askForPeers(
   path?: string,
 ): Promise<readonly PeerPlace[]> {
   const { status, nodes, detail: said } = await askForCluster(joining, url, path);
-  if (!Array.isArray(nodes)) {
+  if (!Array.isArray(nodes) || !nodes.every(isObject)) {
     // A node that is starting or stopping says so with a code that passes.
     const code = status === 503 ? "node_unreachable" : "invalid_config";
     const words = typeof said === "string" ? ` (${JSON.stringify(said.slice(0, 200))})` : "";
@@ -210,9 +214,10 @@ async function askForCluster(
     // A node that wants credentials tells a stranger only its own peer port.
     if (response.status === 401 || response.status === 403)
       response = await node.fetch("/v1/cluster/join", { headers, signal });
-    const told: unknown = await response.json().catch(() => null);
+    const body = await bodyOf(response, answerBytesMax).catch(() => null);
+    const told = body && jsonOrNull(new TextDecoder().decode(body));
     signal.throwIfAborted();
-    return { ...(told as object | null), status: response.status };
+    return { ...(isObject(told) && told), status: response.status };
   } catch (cause) {
     const why = fetchMessageOf(cause);
     const hint = cause instanceof RivuletError ? hintFor(url, cause) : "";

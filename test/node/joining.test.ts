@@ -64,6 +64,8 @@ async function settle<T>(world: VirtualWorld, work: Promise<T>): Promise<T | Fau
 const nobody = (): Response => {
   throw new Error("ECONNREFUSED");
 };
+/** 8 MiB of white space before an answer that would do. */
+const flood = () => new Response(" ".repeat(2 ** 23) + JSON.stringify({ nodes: [member("a:1")] }));
 const cluster =
   (...peers: readonly (string | null)[]) =>
   () =>
@@ -96,6 +98,8 @@ describe("findMembers()", () => {
 
   for (const [what, answer, words] of [
     ["no Rivulet node", () => new Response("<html>", { status: 404 }), "is no Rivulet node"],
+    ["an answer that is too long", flood, "is no Rivulet node"],
+    ["nodes that are none", () => Response.json({ nodes: [null] }), "is no Rivulet node"],
     ["a node without a peer port", cluster(null), "start it with --peer HOST:PORT first"],
   ] as const)
     test(`does not wait for ${what}`, async () => {
