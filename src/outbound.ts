@@ -18,6 +18,7 @@ import { Buffer } from "node:buffer";
 import { BlockList, isIP } from "node:net";
 import type { Duplex } from "node:stream";
 import { sendOnce } from "./deno-resends.ts";
+import { boundInterim } from "./interim-answers.ts";
 import { unbracketed } from "./hosts.ts";
 import { within, type World } from "./world.ts";
 
@@ -251,14 +252,6 @@ function boundIdle(agents: readonly Agent[], idleMax: number): void {
       reuse(socket, sent);
     };
   }
-}
-
-/** No other bound counts answers 1xx. */
-function boundInterim(sent: ClientRequest): ClientRequest {
-  let left = 16;
-  return sent.on("information", () => {
-    if (--left === 0) sent.destroy(new Error("it sends only interim answers"));
-  });
 }
 
 async function addressesOf(name: string): Promise<string[]> {

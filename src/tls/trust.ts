@@ -7,6 +7,7 @@ import { get } from "node:https";
 import type { Fetch } from "../../edge/client/client.ts";
 import { directly } from "../../edge/client/environment.ts";
 import { Fault } from "../errors.ts";
+import { boundInterim } from "../interim-answers.ts";
 import { systemWorld, type World } from "../world.ts";
 import { readPem } from "./certificate-files.ts";
 import { fingerprintOf } from "./certificate.ts";
@@ -89,6 +90,6 @@ function getUnverified(url: string, world: World): Promise<string> {
       socket.destroy();
       reject(new Error("it switches protocols"));
     });
-    request.on("error", reject);
+    boundInterim(request).on("error", reject);
   });
 }

@@ -10,6 +10,7 @@ import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
 import { appendPiece, lengthOf } from "../bytes/join.ts";
 import { sendOnce } from "../deno-resends.ts";
 import { Fault } from "../errors.ts";
+import { boundInterim } from "../interim-answers.ts";
 import { limits } from "../limits.ts";
 import type { World } from "../world.ts";
 import { unpackFromPeer } from "../bytes/message-pack.ts";
@@ -103,7 +104,7 @@ export class Http1Wire implements PeerClient {
         reject(unreachable(this.#target, why));
       };
       this.#requests.add(request);
-      request.on("error", fail);
+      boundInterim(request).on("error", fail);
       request.on("close", () => fail("the connection ended"));
       request.on("response", (response) => {
         this.#reached = true;

@@ -6,11 +6,13 @@
 
 import { subscribe } from "node:diagnostics_channel";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
+import type { Socket } from "node:net";
 import { appendPiece } from "../bytes/join.ts";
 import type { Fault } from "../errors.ts";
 import { limits } from "../limits.ts";
 import type { World } from "../world.ts";
 import { AckReader } from "./acks.ts";
+import { setNativeSocket } from "./native-socket.ts";
 import {
   answeredFault,
   clientTls,
@@ -47,6 +49,10 @@ export class Http2Wire implements PeerClient {
   #ended: Fault | null = null;
   #reached = false;
   #requests = 0;
+  /** What may still arrive, frames and all. Infinity once a lane is asked for: the callee has proven itself by then. */
+  #bytesLeft = 0;
+  /** Gives the socket back to Bun's parser. */
+  #trust: (() => void) | null = null;
 
   constructor(target: WireTarget, world: World) {
     this.#target = target;
@@ -63,11 +69,31 @@ export class Http2Wire implements PeerClient {
       return;
     }
     const session = this.#session;
-    session.on("connect", () => {
+    session.on("connect", (_, socket: Socket) => {
       this.#reached = true;
+      if (this.#bytesLeft !== Infinity) this.#countBytes(socket);
     });
     session.on("error", (error) => this.#end(unreachable(target, error)));
     session.on("close", () => this.#end(unreachable(target, "the connection ended")));
+  }
+
+  /** Frames that no stream shows would else be parsed as fast as they come, and nothing else would get a turn. */
+  #countBytes(socket: Socket): void {
+    const emit = socket.emit.bind(socket) as (name: string, ...rest: unknown[]) => boolean;
+    // Before the parser: one read can hold 50,000 frames.
+    socket.emit = (name: string, ...rest: unknown[]) => {
+      if (name === "data") this.#bytesLeft -= (rest[0] as Uint8Array).length;
+      if (name !== "data" || this.#bytesLeft >= 0) return emit(name, ...rest);
+      this.#end(unreachable(this.#target, "it sends more than it was asked for"));
+      socket.destroy();
+      return true;
+    };
+    setNativeSocket(this.#session!, null);
+    this.#trust = () => {
+      // What the socket still holds would be overtaken.
+      if (socket.readableLength + socket.writableLength === 0)
+        setNativeSocket(this.#session!, socket);
+    };
   }
 
   get reached(): boolean {
@@ -83,6 +109,7 @@ export class Http2Wire implements PeerClient {
     return new Promise((resolve, reject) => {
       const stream = this.#request(path, headers, reject);
       if (stream === null) return;
+      this.#bytesLeft += 2 * bytesMax;
       let status = 0;
       const parts: Uint8Array[] = [];
       let bytes = 0;
@@ -137,6 +164,8 @@ export class Http2Wire implements PeerClient {
       };
       const stream = this.#request(`/peer/v1/${route}`, headers, over);
       if (stream === null) return;
+      if (this.#bytesLeft !== Infinity) this.#trust?.();
+      this.#bytesLeft = Infinity;
       const acks = new AckReader((bytes) => {
         if (!isOver) events.onAck(bytes);
       });

@@ -27,6 +27,7 @@ import { keepOneRead } from "../sockets/listen.ts";
 import { createTlsServer, nameOf } from "../sockets/tls.ts";
 import { TurnBudget } from "../turn-budget.ts";
 import type { Timer, World } from "../world.ts";
+import { setNativeSocket } from "./native-socket.ts";
 import type { PeerTls } from "./peer-auth.ts";
 
 export interface PeerRequest {
@@ -314,13 +315,6 @@ function frameCounter(): (slice: Buffer) => number {
     at -= slice.length;
     return frames * work.frame + slice.length * work.frameByte;
   };
-}
-
-/** Bun 1.4 gives a socket's bytes to the session's parser unseen, which saves a member a copy. null: as "data" events, as Deno always does. */
-function setNativeSocket(session: Http2Session, socket: Socket | null): void {
-  const parser = Reflect.get(session, Symbol.for("::bunhttp2native::")) as
-    { setNativeSocket?(handle: unknown): void } | null | undefined;
-  parser?.setNativeSocket?.(socket && Reflect.get(socket, "_handle"));
 }
 
 /** Deno 2.9 destroys a session from within nghttp2's callbacks, which go on with what was freed: a GOAWAY or a wrong frame beside open

@@ -3,6 +3,7 @@
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
+import { Http1Wire } from "../../src/transport/http1-wire.ts";
 import { Http2Wire } from "../../src/transport/http2-wire.ts";
 import { systemWorld, type World } from "../../src/world.ts";
 import { until } from "../world/real-time.ts";
@@ -30,6 +31,24 @@ test("ask() gives up on one who opens streams instead of answering", async () =>
   using call = await asked(systemWorld);
   call.socket.write(Buffer.concat([head(2, 4), head(4, 4)]));
   expect(await call.answer.catch(String)).toContain("it opens streams of its own");
+});
+
+test("ask() gives up on one who sends only interim answers", async () => {
+  using call = await asked(systemWorld);
+  // HEADERS with the status 103.
+  const hint = Buffer.from("0000050104000000010803313033", "hex");
+  call.socket.write(Buffer.concat([...Array.from({ length: 20_000 }, () => hint), head(1, 5)]));
+  expect(await call.answer.catch(String)).toContain("it sends more than it was asked for");
+});
+
+test("so does ask() over HTTP/1.1", async () => {
+  const answer = `${"HTTP/1.1 103 Hints\r\n\r\n".repeat(100)}HTTP/1.1 204 None\r\n\r\n`;
+  const socket = { data: (to: Bun.Socket) => void to.write(answer) };
+  using server = Bun.listen({ hostname: "127.0.0.1", port: 0, socket });
+  const wire = new Http1Wire({ host: "127.0.0.1", port: server.port, tls: null }, systemWorld);
+  const told = await wire.ask("/peer/v1/hello", {}, new Uint8Array(0)).catch(String);
+  wire.close();
+  expect(told).toContain("it sends only interim answers");
 });
 
 test("ask() waits for one who is only slow", async () => {
