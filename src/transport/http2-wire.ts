@@ -35,9 +35,6 @@ subscribe("http2.client.stream.error", (message) => {
   if (stream.id !== undefined && stream.id % 2 === 0) stream.on("error", () => undefined);
 });
 
-/** On Bun such streams take 70 bytes of memory for each byte sent: 2 GB in a minute. */
-const strangeStreamsLookMs = 20;
-
 export class Http2Wire implements PeerClient {
   readonly protocol = "HTTP/2";
   readonly #target: WireTarget;
@@ -48,7 +45,6 @@ export class Http2Wire implements PeerClient {
   readonly #ends = new Set<(why: Fault) => void>();
   #ended: Fault | null = null;
   #reached = false;
-  #requests = 0;
   /** What may still arrive, frames and all. Infinity once a lane is asked for: the callee has proven itself by then. */
   #bytesLeft = 0;
   /** Gives the socket back to Bun's parser. */
@@ -77,7 +73,8 @@ export class Http2Wire implements PeerClient {
     session.on("close", () => this.#end(unreachable(target, "the connection ended")));
   }
 
-  /** Frames that no stream shows would else be parsed as fast as they come, and nothing else would get a turn. */
+  /** Frames that no request shows would else be parsed as fast as they come: nothing else got a turn, and Bun kept 70 bytes for
+   *  each byte that opened streams. */
   #countBytes(socket: Socket): void {
     const emit = socket.emit.bind(socket) as (name: string, ...rest: unknown[]) => boolean;
     // Before the parser: one read can hold 50,000 frames.
@@ -127,18 +124,6 @@ export class Http2Wire implements PeerClient {
         else resolve({ status, body: Buffer.concat(parts) });
       });
       stream.end(body);
-      this.#refuseStrangeStreams(stream);
-    });
-  }
-
-  /** While a question is open, nobody knows who answers. Bun tells of that side's streams only by the id that it would give next. */
-  #refuseStrangeStreams(question: ClientHttp2Stream): void {
-    this.#world.setTimer(strangeStreamsLookMs, () => {
-      const session = this.#session!;
-      if (session.destroyed) return;
-      if ((session.state.nextStreamID ?? 0) > 2 * this.#requests + 1)
-        this.#end(unreachable(this.#target, "it opens streams of its own"));
-      else if (!question.closed) this.#refuseStrangeStreams(question);
     });
   }
 
@@ -194,7 +179,6 @@ export class Http2Wire implements PeerClient {
       return null;
     }
     this.#ends.add(onEnd);
-    this.#requests += 1;
     const stream = this.#session!.request({ ":method": "POST", ":path": path, ...headers });
     const end = (why: unknown): void => {
       this.#ends.delete(onEnd);
