@@ -243,8 +243,8 @@ export const tierMutants: readonly Mutant[] = [
   {
     id: "tier: uploads wait for a sweep",
     file: "src/broker/tier-rounds.ts",
-    find: "void this.#attempt(sweep)",
-    replace: "await this.#attempt(sweep)",
+    find: "void this.#attempt(sweep, tiering)",
+    replace: "await this.#attempt(sweep, tiering)",
     test: slowSweeps,
   },
   {
