@@ -86,7 +86,7 @@ export function TopicPage({ name }: { readonly name: string }) {
 function NoSuchTopic({ name }: { readonly name: string }) {
   return (
     <Missing title={name}>
-      There is no such topic.{" "}
+      There is no topic {name}.{" "}
       {mayCreateTopics() && (
         <a class="link" href={`${href("topics")}?do=create`}>
           New topic

@@ -84,7 +84,7 @@ test("an empty node says what to do; the palette goes anywhere, on a phone too",
   await tab.click("Go to");
   await page.getByRole("option", { name: "Light or dark" }).click();
   await page.goto("topics/nope");
-  await tab.sees(".empty", ["There is no such topic. New topic"]);
+  await tab.sees(".empty", ["There is no topic nope. New topic"]);
   await page.goto("nowhere/%E0");
   await tab.sees("h1", ["No such page"]);
   expect(await page.evaluate(() => getComputedStyle(document.body).colorScheme)).toBe("dark");
