@@ -39,6 +39,8 @@ export interface RestoreParts {
   readonly archive: Archive;
   /** Hears of each object that is restored and compared. */
   readonly onBytes: (bytes: number) => void;
+  /** Hears at once of each object that is given up: a run that goes on from this one does not meet it again. */
+  readonly onLoss: (words: string) => void;
 }
 
 export interface RestoreWish {
@@ -50,6 +52,8 @@ export interface RestoreWish {
   /** Each log ends with a jump of its offsets, as after a recovery. */
   readonly jumps: boolean;
   readonly keepsRetention: boolean;
+  /** A damaged object leaves a hole in its partition's offsets, instead of ending the restore. */
+  readonly acceptsLoss: boolean;
   readonly withGroups: boolean;
   readonly withAccess: boolean;
   readonly withCredentials: boolean;
@@ -162,7 +166,7 @@ export async function restore(parts: RestoreParts, plan: Plan): Promise<string[]
   refuseTaken(begun.filter(({ state }) => state === "taken"));
   if (!wish.jumps) refuseJumped(begun);
   const places = begun.flatMap((topic) => topic.ends.map((_, partition) => ({ topic, partition })));
-  await inLanes(places, (place) => fill(parts, place, manifest));
+  await inLanes(places, (place) => fill(parts, place, plan));
   await inLanes(plan.groups, (group) => addGroup(cluster, group));
   const opened = await inLanes(begun, ({ topic, saved }) => {
     const objects = wish.keepsRetention ? [] : objectsOf(saved);
@@ -278,9 +282,9 @@ async function addRows(
 async function fill(
   parts: RestoreParts,
   { topic: planned, partition }: { readonly topic: PlannedTopic; readonly partition: number },
-  { takenAt }: Manifest,
+  { manifest: { takenAt }, wish }: Plan,
 ): Promise<void> {
-  const { cluster, archive, onBytes } = parts;
+  const { cluster, archive, onBytes, onLoss } = parts;
   const { topic, saved, ends } = planned;
   const { start: logStartOffset, end, objects, tail } = saved.partitions[partition];
   const target = { topic: topic.name, origin: topic.origin, partition, logStartOffset };
@@ -295,8 +299,10 @@ async function fill(
     const placed = { ...object, topicId: saved.topicId, partition };
     const stored = await archive.batches(placed).catch(damageOf);
     if (stored instanceof Fault) {
-      const detail = `Cannot restore ${saved.name}: ${stored.message}. Put a whole copy of that object there and run this again, or name the other topics by --topic`;
-      throw new Fault("storage_damaged", detail);
+      if (!wish.acceptsLoss || saved.name === schemasTopic) throw cannotRestore(saved, stored);
+      const offsets = `${Math.max(object.firstOffset, logStartOffset)} to ${object.nextOffset - 1}`;
+      onLoss(`Given up: offsets ${offsets} of ${topic.name}-${partition}. ${stored.message}`);
+      continue;
     }
     const batches = stored.filter((batch) => nextOffsetAt(batch, 0) > logStartOffset);
     // A partition remembers each producer for a day from its append: those of a whole history would leave no room for new ones.
@@ -320,4 +326,13 @@ async function fill(
   }
   if (from < end)
     await cluster.ask("append", { ...target, from, batches: new Uint8Array(0), nextOffset: end });
+}
+
+function cannotRestore({ name }: SavedTopic, damage: Fault): Fault {
+  const otherwise =
+    name === schemasTopic
+      ? "bring each topic alone by --topic and --as. --accept-loss does not hold for schemas: their ids would be given out again"
+      : "give its records up by --accept-loss";
+  const detail = `Cannot restore ${name}: ${damage.message}. Put a whole copy of that object there and run this again, or ${otherwise}`;
+  return new Fault("storage_damaged", detail);
 }

@@ -97,6 +97,7 @@ export const backupCommands: readonly Command[] = [
       "skipAccess",
       "skipGroups",
       "keepRetention",
+      "acceptLoss",
       "takesAccess",
       "dryRun",
       "json",

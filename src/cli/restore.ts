@@ -39,11 +39,17 @@ export async function restoreBackup(call: Invocation): Promise<number> {
     if (call.options.dryRun) return await tell(call, told, "Nothing was changed.");
     if (added.length > 0 && !call.options.takesAccess) await confirm(call);
     const meter = meterOf(call, "Restored and compared");
-    const notes = await restore({ cluster, archive, onBytes: meter.add }, plan);
+    const lost: string[] = [];
+    const onLoss = (loss: string): void => {
+      lost.push(loss);
+      say(call, loss);
+    };
+    const notes = await restore({ cluster, archive, onBytes: meter.add, onLoss }, plan);
     const { words, bytes, ms } = meter.end();
     for (const note of notes) say(call, note);
     const done = plan.topics.length > 0 ? words : "Every topic was restored before.";
-    await tell(call, { ...told, notes: [...told.notes, ...notes], bytes, ms }, done);
+    const lacks = lost.length > 0 ? ` Given up: ${plural(lost.length, "damaged object")}.` : "";
+    await tell(call, { ...told, notes: [...told.notes, ...notes], lost, bytes, ms }, done + lacks);
     // Last, where a tired person looks.
     for (const line of toMake) say(call, line);
   });
@@ -65,6 +71,7 @@ function wishOf({ options }: Invocation): RestoreWish {
     keepsIds: keepId,
     jumps: options.jumpOffsets,
     keepsRetention: options.keepRetention,
+    acceptsLoss: options.acceptLoss,
     withGroups: !options.skipGroups,
     withAccess: !options.skipAccess,
   };

@@ -1,7 +1,7 @@
 // A whole cluster by the commands, with auth on at both ends.
 
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../edge/client/client.ts";
 import { reachCluster } from "../../src/backup/cluster-client.ts";
@@ -97,6 +97,28 @@ test("topics, groups, schemas, ACLs, quotas and, on request, credentials come ba
   expect((await a.run(`restore ${folder.path}`)).err).toContain(
     "never overwrites, and the cluster has _schemas, orders",
   );
+});
+
+test("--accept-loss brings the ACLs beside damaged records, but gives no schema up", async () => {
+  using folder = newFolder();
+  await using a = await startSite();
+  await using b = await startSite();
+  await a.create("orders");
+  await a.write("orders", ["a=1"]);
+  await registry(a, "POST /subjects/int/versions", { schema: '"int"' });
+  await a.allow("shop", "read", "topic", "orders");
+  await ran(a, `backup ${folder.path}`);
+  const schemas = folder
+    .objects()
+    .find((one) => one.includes(a.broker.topics.named("_schemas")!.topicId))!;
+  const whole = readFileSync(schemas);
+  for (const object of folder.objects()) rmSync(object);
+
+  const restore = `restore ${folder.path} --accept-loss --yes`;
+  expect((await b.run(restore)).err).toContain("--accept-loss does not hold for schemas");
+  writeFileSync(schemas, whole);
+  expect(await ran(b, restore)).toContain("Given up: offsets 0 to 0 of orders-0");
+  expect(b.security.rows(aclTable)).toEqual(a.security.rows(aclTable));
 });
 
 test("a share group goes on behind what it has done, and streams are streams again", async () => {

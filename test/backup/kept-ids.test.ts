@@ -165,10 +165,17 @@ test("a restore that is run again says where --jump-offsets is missing, or comes
   await b.run(`${line} --topic done`);
   expect((await b.run(`${line} --topic done --jump-offsets`)).err).toContain("adds no jump");
 
-  const how = { as: null, keepsIds: false, jumps: true, keepsRetention: false, withGroups: true };
+  const how = {
+    as: null,
+    keepsIds: false,
+    jumps: true,
+    keepsRetention: false,
+    acceptsLoss: false,
+    withGroups: true,
+  };
   const wish = { ...how, topics: [], withAccess: false, withCredentials: false };
   const cluster = watched(b.cluster, (verb) => verb === "open" && Promise.reject(new Error()));
-  const parts = { cluster, archive: folder.archive, onBytes: () => undefined };
+  const parts = { cluster, archive: folder.archive, onBytes() {}, onLoss() {} };
   await restore(parts, await planRestore(b.cluster, manifest, wish)).catch(String);
   expect((await b.run(line)).err).toContain("half without --jump-offsets");
   expect((await b.run(`${line} --jump-offsets`)).code).toBe(0);

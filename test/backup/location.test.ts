@@ -146,9 +146,38 @@ test("verify and restore name the topic of a damaged object", async () => {
   await a.backUp(folder);
   flip(folder.objects()[0], 7);
   expect(await verified(folder)).toMatch(/Topic t: \S+ is damaged/);
-  expect((await b.run(`restore ${folder.path}`)).err).toMatch(/Cannot restore t: .* --topic/);
+  expect((await b.run(`restore ${folder.path}`)).err).toMatch(/Cannot restore t: .* --accept-loss/);
   await b.broker.topics.delete("t");
 });
+
+test.each([[[0]], [[1]], [[3]], [[1, 2]], [[0, 1, 2, 3]]])(
+  "--accept-loss restores all but the damaged objects %j, each record at its offset",
+  async (damaged) => {
+    using folder = newFolder();
+    const topic = `holes-${damaged.join("")}`;
+    await a.create(topic);
+    for (let i = 0; i < 4; i += 1) {
+      await a.write(topic, [`${i}=${"v".repeat(1_000)}`, `${i}=`]);
+      await a.backUp(folder, { topics: [topic] });
+    }
+    const objects = folder.objects();
+    expect(objects).toHaveLength(4);
+    for (const at of damaged)
+      if (at % 2 === 0) rmSync(objects[at]);
+      else flip(objects[at], 7);
+    expect((await b.run(`restore ${folder.path}`)).code).toBe(1);
+
+    const { code, out } = await b.run(`restore ${folder.path} --accept-loss --json`);
+    expect(code).toBe(0);
+    expect((JSON.parse(out) as { lost: string[] }).lost.map((one) => one.split(". ")[0])).toEqual(
+      damaged.map((at) => `Given up: offsets ${2 * at} to ${2 * at + 1} of ${topic}-0`),
+    );
+    const left = (await a.read(topic)).filter((_, offset) => !damaged.includes(offset >> 1));
+    expect(await b.read(topic)).toEqual(left);
+    expect(await b.write(topic, ["new"])).toMatchObject({ baseOffset: 8 });
+    await a.broker.topics.delete(topic);
+  },
+);
 
 const row = (table: string, value: unknown) => ({ access: [{ table, key: "k", row: value }] });
 const topicWith = (of: Manifest, change: object) => ({ topics: [{ ...of.topics[0], ...change }] });

@@ -334,14 +334,21 @@ test("a restore that is interrupted at any question takes no writes, and goes on
     await a.backUp(folder, { topics: ["steps"] });
   }
   const manifest = await folder.archive.manifest(3);
-  const how = { as: null, keepsIds: false, jumps: false, keepsRetention: false, withGroups: true };
+  const how = {
+    as: null,
+    keepsIds: false,
+    jumps: false,
+    keepsRetention: false,
+    acceptsLoss: false,
+    withGroups: true,
+  };
   const wish = { ...how, topics: ["steps"], withAccess: false, withCredentials: false };
   let tries = 0;
   for (let isDone = false; !isDone; tries += 1) {
     await b.broker.topics.delete("steps");
     let left = tries;
     const dying = watched(b.cluster, () => left-- === 0 && Promise.reject(new Error("killed")));
-    const parts = { cluster: dying, archive: folder.archive, onBytes: () => undefined };
+    const parts = { cluster: dying, archive: folder.archive, onBytes() {}, onLoss() {} };
     isDone = await restore(parts, await planRestore(b.cluster, manifest, wish)).then(
       () => true,
       () => false,
