@@ -12,7 +12,6 @@ import type { Fault } from "../errors.ts";
 import { limits } from "../limits.ts";
 import type { World } from "../world.ts";
 import { AckReader } from "./acks.ts";
-import { setNativeSocket } from "./native-socket.ts";
 import {
   answeredFault,
   clientTls,
@@ -25,6 +24,7 @@ import {
   type WireAnswer,
   type WireTarget,
 } from "./peer-client.ts";
+import { readAsEvents, screenReads } from "./screened-reads.ts";
 import type { StripeName } from "./stripes.ts";
 import type { Lane } from "./transport.ts";
 
@@ -47,8 +47,6 @@ export class Http2Wire implements PeerClient {
   #reached = false;
   /** What may still arrive, frames and all. Infinity once a lane is asked for: the callee has proven itself by then. */
   #bytesLeft = 0;
-  /** Gives the socket back to Bun's parser. */
-  #trust: (() => void) | null = null;
 
   constructor(target: WireTarget, world: World) {
     this.#target = target;
@@ -67,7 +65,7 @@ export class Http2Wire implements PeerClient {
     const session = this.#session;
     session.on("connect", (_, socket: Socket) => {
       this.#reached = true;
-      if (this.#bytesLeft !== Infinity) this.#countBytes(socket);
+      if (this.#bytesLeft !== Infinity) this.#countBytes(session, socket);
     });
     session.on("error", (error) => this.#end(unreachable(target, error)));
     session.on("close", () => this.#end(unreachable(target, "the connection ended")));
@@ -75,22 +73,18 @@ export class Http2Wire implements PeerClient {
 
   /** Frames that no request shows would else be parsed as fast as they come: nothing else got a turn, and Bun kept 70 bytes for
    *  each byte that opened streams. */
-  #countBytes(socket: Socket): void {
-    const emit = socket.emit.bind(socket) as (name: string, ...rest: unknown[]) => boolean;
-    // Before the parser: one read can hold 50,000 frames.
-    socket.emit = (name: string, ...rest: unknown[]) => {
-      if (name === "data") this.#bytesLeft -= (rest[0] as Uint8Array).length;
-      if (name !== "data" || this.#bytesLeft >= 0) return emit(name, ...rest);
-      this.#end(unreachable(this.#target, "it sends more than it was asked for"));
-      socket.destroy();
-      return true;
-    };
-    setNativeSocket(this.#session!, null);
-    this.#trust = () => {
-      // What the socket still holds would be overtaken.
-      if (socket.readableLength + socket.writableLength === 0)
-        setNativeSocket(this.#session!, socket);
-    };
+  #countBytes(session: ClientHttp2Session, socket: Socket): void {
+    screenReads(socket, {
+      // Before the parser: one read can hold 50,000 frames.
+      read: (bytes, parse) => {
+        this.#bytesLeft -= bytes.length;
+        if (this.#bytesLeft >= 0) return parse(bytes);
+        this.#end(unreachable(this.#target, "it sends more than it was asked for"));
+        socket.destroy();
+      },
+      proven: () => (this.#bytesLeft === Infinity ? session : undefined),
+    });
+    readAsEvents(session);
   }
 
   get reached(): boolean {
@@ -149,7 +143,6 @@ export class Http2Wire implements PeerClient {
       };
       const stream = this.#request(`/peer/v1/${route}`, headers, over);
       if (stream === null) return;
-      if (this.#bytesLeft !== Infinity) this.#trust?.();
       this.#bytesLeft = Infinity;
       const acks = new AckReader((bytes) => {
         if (!isOver) events.onAck(bytes);

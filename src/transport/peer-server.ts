@@ -27,7 +27,7 @@ import { keepOneRead } from "../sockets/listen.ts";
 import { createTlsServer, nameOf } from "../sockets/tls.ts";
 import { TurnBudget } from "../turn-budget.ts";
 import type { Timer, World } from "../world.ts";
-import { setNativeSocket } from "./native-socket.ts";
+import { readAsEvents, screenReads } from "./screened-reads.ts";
 import type { PeerTls } from "./peer-auth.ts";
 
 export interface PeerRequest {
@@ -178,7 +178,7 @@ export class PeerServer {
       const connection = this.#connections.get(nameOf(session.socket));
       if (connection === undefined) return;
       connection.session = session;
-      setNativeSocket(session, null);
+      readAsEvents(session);
     });
     for (const server of [http2, http1]) {
       server.on("request", (request: Incoming, response: ServerResponse) => {
@@ -277,25 +277,17 @@ function parseInSlices(
   connection: Connection,
   workOf: (slice: Buffer) => number,
 ): void {
-  const emit = socket.emit.bind(socket) as (name: string, ...rest: unknown[]) => boolean;
-  socket.emit = (name: string, ...rest: unknown[]): boolean => {
-    if (name !== "data") return emit(name, ...rest);
-    let bytes = rest[0] as Buffer;
-    while (bytes.length > 0) {
-      const slice = connection.underWay > 0 ? bytes : bytes.subarray(0, sliceBytes);
-      bytes = bytes.subarray(slice.length);
-      emit(name, slice);
-      if (connection.underWay === 0 && !tolerate(connection, workOf(slice))) break;
-    }
-    const { session, underWay } = connection;
-    // What the socket still holds would be overtaken.
-    const isEmpty = socket.readableLength + socket.writableLength === 0;
-    if (session !== undefined && underWay > 0 && isEmpty) {
-      socket.emit = emit;
-      setNativeSocket(session, socket);
-    }
-    return true;
-  };
+  screenReads(socket, {
+    read(bytes, parse) {
+      for (let rest = bytes; rest.length > 0;) {
+        const slice = connection.underWay > 0 ? rest : rest.subarray(0, sliceBytes);
+        rest = rest.subarray(slice.length);
+        parse(slice);
+        if (connection.underWay === 0 && !tolerate(connection, workOf(slice))) return;
+      }
+    },
+    proven: () => (connection.underWay > 0 ? connection.session : undefined),
+  });
 }
 
 const countLines = (slice: Buffer): number =>
