@@ -282,6 +282,20 @@ test("validate_only adds no partitions", async () => {
   expect((await ask(`GET ${v3}/topics/tried`)).body).toMatchObject({ partitions_count: 1 });
 });
 
+test.each([
+  ["POST", "", { topic_name: "misspelt-too" }],
+  ["PATCH", "/misspelt", { partitions_count: 2 }],
+  ["POST", "/misspelt/configs:alter", { data: [{ name: "retention.ms", value: "1" }] }],
+  ["PUT", "/misspelt/configs/retention.ms", { value: "1" }],
+])("%s topics%s with a misspelt validate_only is refused", async (method, path, body) => {
+  await ask(`POST ${v3}/topics`, { topic_name: "misspelt" });
+  const told = await ask(`${method} ${v3}/topics${path}`, { ...body, validateOnly: true });
+  expect(told).toMatchObject({
+    status: 422,
+    body: { message: "Unrecognized field: validateOnly" },
+  });
+});
+
 test("a write to a partition that no topic can have creates none", async () => {
   const records = [{ value: "eA==", partition: -1 }];
   for (const path of ["", "/partitions/first", "/partitions/-1"])

@@ -4,11 +4,12 @@ import type { CheckOnly, ConfigEntry } from "../../../../../src/broker/broker.ts
 import { brokerSettings } from "../../../../../src/cluster/broker-settings.ts";
 import { topicConfigByName } from "../../../../../src/cluster/topic-configs.ts";
 import { Fault, granted } from "../../../../../src/errors.ts";
-import { flag, objectOf, oneOf, text } from "../../../../../src/registry/json-fields.ts";
+import { flag, oneOf, text } from "../../../../../src/registry/json-fields.ts";
 import type { RouteContext } from "../../../route-context.ts";
 import { listUpTo, placesMax, smallBody } from "../../kafka-rest/json-body.ts";
 import type { Operation, RestCall } from "../../kafka-rest/operation.ts";
 import { topicNamed } from "../../kafka-rest/places.ts";
+import { exactObjectOf } from "../record-fields.ts";
 import { brokerOf } from "./clusters.ts";
 import { clusterPath, empty, found, list, required, Resources } from "./resources.ts";
 
@@ -146,12 +147,12 @@ async function getTopicConfig({ http, params }: RestCall) {
   return http.json(200, found(config, `Config ${params["name"]}`));
 }
 
-const readChange = objectOf({
+const readChange = exactObjectOf({
   name: text,
   value: text,
   operation: oneOf(["SET", "DELETE"], "bad_request"),
 });
-const readChanges = objectOf({ data: listUpTo(placesMax, readChange), validate_only: flag });
+const readChanges = exactObjectOf({ data: listUpTo(placesMax, readChange), validate_only: flag });
 
 async function alterTopicConfigs({ http }: RestCall) {
   const { data = [], validate_only: validateOnly = false } = readChanges(

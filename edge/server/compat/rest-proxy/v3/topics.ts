@@ -7,7 +7,6 @@ import {
   int32,
   listOf,
   mapOf,
-  objectOf,
   text,
   type Reader,
 } from "../../../../../src/registry/json-fields.ts";
@@ -17,6 +16,7 @@ import { listUpTo, placesMax, smallBody } from "../../kafka-rest/json-body.ts";
 import { about, type Operation, type RestCall } from "../../kafka-rest/operation.ts";
 import { shownTopics, topicNamed } from "../../kafka-rest/places.ts";
 import { fail } from "../errors.ts";
+import { exactObjectOf } from "../record-fields.ts";
 import { clusterPath, empty, list, required, Resources } from "./resources.ts";
 
 export const topicOperations: readonly Operation[] = [
@@ -77,12 +77,12 @@ const replicaPlaces: Reader<ReplicaPlaces> = (value, at) => {
   );
 };
 
-const readTopic = objectOf({
+const readTopic = exactObjectOf({
   topic_name: text,
   partitions_count: int32,
   replication_factor: int32,
   replicas_assignments: replicaPlaces,
-  configs: listUpTo(placesMax, objectOf({ name: text, value: text })),
+  configs: listUpTo(placesMax, exactObjectOf({ name: text, value: text })),
   validate_only: flag,
 });
 
