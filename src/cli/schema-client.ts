@@ -38,7 +38,7 @@ export class SchemaClient {
     if (status === 409) throw new Failure(notCompatible(json.message));
     const problem = { detail: json.message, code: String(json.error_code) };
     // Confluent's refusals do not tell their side effects.
-    const hint = status >= 500 ? doubtHint(ask.method) : "";
+    const hint = status >= 500 && !path.startsWith("/compatibility/") ? doubtHint(ask.method) : "";
     throw new Failure(describeProblem(status, problem, "") + hint);
   }
 

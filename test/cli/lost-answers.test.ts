@@ -51,12 +51,16 @@ test.each([
 );
 
 test.each([
-  ["DELETE", 503, true],
-  ["DELETE", 404, false],
-  ["GET", 503, false],
-] as const)("%s that the registry answers with %d likewise: %p", async (method, status, wanted) => {
-  const fetch = async () => Response.json({ error_code: status, message: "No" }, { status });
-  const asking = new SchemaClient({ url: "http://node", fetch }).ask("/subjects/s", { method });
-  const told = await asking.then(() => "", String);
-  expect(told.includes("may have taken effect")).toBe(wanted);
-});
+  ["DELETE", "/subjects/s", 503, true],
+  ["DELETE", "/subjects/s", 404, false],
+  ["GET", "/subjects/s", 503, false],
+  ["POST", "/compatibility/subjects/s/versions", 503, false],
+] as const)(
+  "%s %s that the registry answers with %d likewise: %p",
+  async (method, path, status, wanted) => {
+    const fetch = async () => Response.json({ error_code: status, message: "No" }, { status });
+    const asking = new SchemaClient({ url: "http://node", fetch }).ask(path, { method });
+    const told = await asking.then(() => "", String);
+    expect(told.includes("may have taken effect")).toBe(wanted);
+  },
+);
