@@ -10,9 +10,9 @@ import { promisify } from "node:util";
 import type { Gzip, ZstdCompress } from "node:zlib";
 import { freeBytes } from "../../src/bytes/free.ts";
 import { joinInSteps } from "../../src/bytes/join.ts";
+import { clipped } from "../../src/clipped.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { framesMax, zstdFrames } from "../../src/records/zstd-frames.ts";
-import { clipped } from "./validate.ts";
 
 export type Encoding = "gzip" | "zstd";
 export type BodyEncoding = Encoding | "deflate";

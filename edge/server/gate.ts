@@ -8,6 +8,7 @@
 //
 // Why our own: Hono's middleware for the gate and the headers was measured at 10 us a request.
 
+import { clipped } from "../../src/clipped.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { anonymous, callerOf } from "../../src/authorize.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
@@ -17,7 +18,6 @@ import { respond } from "./response-headers.ts";
 import { parsePath } from "./route-context.ts";
 import type { RouteFinder } from "./route.ts";
 import type { Services } from "./services.ts";
-import { clipped } from "./validate.ts";
 import { originOf, type RequestContext } from "./request-context.ts";
 
 /** null: the request may go on. */

@@ -3,12 +3,13 @@
 // Promise: an unknown or repeated name, a wrong value or broken percent-encoding is refused with the nearest name,
 // never passed over. Nothing is guessed: "1e3" is no integer, "" is no number.
 
+import { clipped } from "../../src/clipped.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { Schema } from "../contract/json-schema.ts";
 import { sessionSchema } from "../contract/session.ts";
 import { consistencyPattern, headerNames, ownHeaderPrefix } from "../contract/names.ts";
 import type { Field, Fields, Route } from "./route.ts";
-import { clipped, faultsOf, unknownName } from "./validate.ts";
+import { faultsOf, unknownName } from "./validate.ts";
 import type { HeaderTable } from "../http/message.ts";
 
 type Value = string | number | boolean;

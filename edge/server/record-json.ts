@@ -9,6 +9,7 @@
 
 import { parseKnownNames } from "../../src/bytes/numeric-names.ts";
 import { encodeUtf8 } from "../../src/bytes/unicode.ts";
+import { clipped } from "../../src/clipped.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { NewRecord, RecordHeader } from "../../src/records/batch-builder.ts";
@@ -17,7 +18,7 @@ import { commitFields } from "../contract/transaction-schemas.ts";
 import { JsonFault, JsonReader, TooLong } from "./json-reader.ts";
 import { valuesAtOnce } from "./json-values.ts";
 import type { InputError } from "./problem.ts";
-import { clipped, unknownName } from "./validate.ts";
+import { unknownName } from "./validate.ts";
 
 /** A record as it came in: `timestamp` -1 and `partition` -1 where the body names none. */
 export interface RecordInput extends NewRecord {

@@ -1,5 +1,6 @@
 // One call of a route: what was asked, checked by the route's declaration, and the ways to answer.
 
+import { clipped } from "../../src/clipped.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import {
   anonymous,
@@ -23,7 +24,7 @@ import type { RateName } from "../../src/security/quota-table.ts";
 import { covers } from "../../src/security/rights.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import { mergeSessions, sessionText, type Session } from "../contract/session.ts";
-import { clipped, faultsOf } from "./validate.ts";
+import { faultsOf } from "./validate.ts";
 import type { Schema } from "../contract/json-schema.ts";
 import { nodeIdSchema, partitionSchema, shapes, type BodyTypes } from "../contract/schemas.ts";
 import { respond } from "./response-headers.ts";

@@ -6,6 +6,7 @@
 // Why our own, like the OpenAPI document from the same schemas: loading zod was measured at 30 ms of each start.
 
 import { unreachable } from "../../src/assert.ts";
+import { clipped } from "../../src/clipped.ts";
 import { nearestName } from "../../src/cluster/nearest-name.ts";
 import type { JsonType, Schema } from "../contract/json-schema.ts";
 import { isObject } from "../../src/parsed-json.ts";
@@ -43,10 +44,6 @@ export function shown(value: unknown): string {
   if (isObject(value)) return "an object";
   const plain = value as string | number | boolean | null;
   return clipped(typeof plain === "string" ? JSON.stringify(plain) : String(plain));
-}
-
-export function clipped(text: string): string {
-  return text.length <= 80 ? text.toWellFormed() : `${text.slice(0, 80).toWellFormed()}...`;
 }
 
 function isOfType(type: JsonType, value: unknown): boolean {

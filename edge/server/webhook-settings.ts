@@ -3,6 +3,7 @@
 // Promise: no answer shows a secret, and with seal.key none is stored in the clear. Handlers throw a Fault for a refusal.
 
 import { catchUpWith } from "../../src/broker/late-metadata.ts";
+import { clipped } from "../../src/clipped.ts";
 import { table } from "../../src/cluster/security-state.ts";
 import { Fault, granted } from "../../src/errors.ts";
 import { isSealed, seal } from "../../src/sealed-secrets.ts";
@@ -11,7 +12,6 @@ import { usualToleranceMs, type WebhookBodies } from "../contract/webhook-schema
 import type { HttpAnswer } from "../http/message.ts";
 import { unknownTopic } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
-import { clipped } from "./validate.ts";
 import { keyOf, slipIn } from "./webhook-schemes.ts";
 
 export type Webhook = Required<WebhookBodies["SetWebhook"]> & { readonly principal: string };

@@ -9,6 +9,7 @@
 
 import { Buffer } from "node:buffer";
 import { encodeUtf8 } from "../../src/bytes/unicode.ts";
+import { clipped } from "../../src/clipped.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { RecordHeader } from "../../src/records/batch-builder.ts";
@@ -18,7 +19,6 @@ import { Utf16Chunks } from "./charset.ts";
 import { JsonItems } from "./json-items.ts";
 import type { LinePlan } from "./ndjson-write.ts";
 import type { RecordInput, RecordsInput } from "./record-json.ts";
-import { clipped } from "./validate.ts";
 import type { HeaderTable } from "../http/message.ts";
 import type { RequestContext } from "./request-context.ts";
 

@@ -1,6 +1,7 @@
 // JSON whose numbers keep their digits: a long has 19 of them, a double holds 15.
 
 import { parseAnyNames } from "../bytes/numeric-names.ts";
+import { clipped } from "../clipped.ts";
 import { isObject } from "../parsed-json.ts";
 
 /** A number as it was written. JSON.stringify writes it so again. */
@@ -40,6 +41,5 @@ export function digitsOf(value: unknown): string | null {
 
 /** A value for a message. */
 export function shown(value: unknown): string {
-  const text = JSON.stringify(value) ?? "nothing";
-  return text.length > 60 ? `${text.slice(0, 60)}...` : text;
+  return clipped(JSON.stringify(value) ?? "nothing", 60);
 }

@@ -4,6 +4,7 @@
 // - What fails for one row is null there and goes to the processing log; the other columns stand.
 // - What can be known to fail for every row is refused here, with an SqlError.
 
+import { clipped } from "../clipped.ts";
 import { coercionOf } from "./coerce.ts";
 import { fail, type SqlError } from "./errors.ts";
 import type { Functions } from "./functions/catalogue.ts";
@@ -94,7 +95,7 @@ export function constantOf(
     coercionOf(compiled.type, type) ??
     fail(
       "type_mismatch",
-      `Expected type ${typeText(type)} but got ${typeText(compiled.type)} (${printExpression(node)})`,
+      `Expected type ${typeText(type)} but got ${typeText(compiled.type)} (${clipped(printExpression(node))})`,
     );
   return convert(value);
 }

@@ -1,6 +1,7 @@
 // What holds for values of every type: their order, their equality, their size, and BIGINT's one form.
 
 import { Buffer } from "node:buffer";
+import { clipped } from "../clipped.ts";
 import { SizedCache } from "../sized-cache.ts";
 import { compareDecimals } from "./decimal.ts";
 import { fail } from "./errors.ts";
@@ -114,8 +115,7 @@ export function sizeOf(value: Value): number {
 }
 
 /** A stranger's text for a message. */
-export const quoted = (text: string): string =>
-  `'${text.length > 60 ? `${text.slice(0, 60)}...` : text}'`;
+export const quoted = (text: string): string => `'${clipped(text, 60)}'`;
 
 /** `make`, which remembers its results for the last few texts: patterns, paths and zones are mostly literals. */
 export function remembering<T>(make: (text: string) => T): (text: string) => T {

@@ -187,6 +187,7 @@ test("a value of INSERT is widened, and never rounded", () => {
   expect(inserted("'1970-01-02'", "DATE")).toBe(1);
   expect(() => inserted("1.25", "DECIMAL(3, 1)")).toThrow("without rounding");
   expect(() => inserted("'1'", "INT")).toThrow("Expected type INTEGER");
+  expect(() => inserted(`'${"x".repeat(9_000)}'`, "INT")).toThrow(/\('x{79}\.\.\.\)$/);
   expect(() => inserted("1 / 0", "INT")).toThrow("Division by zero");
 });
 

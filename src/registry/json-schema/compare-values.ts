@@ -1,5 +1,6 @@
 // Changes in what a single value may be: bounds, patterns, multiples and enums.
 
+import { clipped } from "../../clipped.ts";
 import type { Difference, Pair } from "./difference.ts";
 import { boundNames, resolved, type Bounds, type Node, type NodeOf } from "./schema.ts";
 
@@ -20,8 +21,8 @@ export function compareStrings(pair: Pair<NodeOf<"string">>, difference: Differe
   const details = {
     path: "/pattern",
     name: "the pattern",
-    writer: writer && cut(writer),
-    reader: reader && cut(reader),
+    writer: writer && clipped(writer),
+    reader: reader && clipped(reader),
   };
   if (writer === undefined) difference.add("PATTERN_ADDED", details);
   else difference.add(reader === undefined ? "PATTERN_REMOVED" : "PATTERN_CHANGED", details);
@@ -90,5 +91,7 @@ export function isMultiple(value: number, step: number): boolean {
 }
 
 const listed = (texts: readonly string[]): string =>
-  texts.slice(0, 5).map(cut).join(", ") + (texts.length > 5 ? ", ..." : "");
-const cut = (text: string): string => (text.length > 80 ? `${text.slice(0, 80)}...` : text);
+  texts
+    .slice(0, 5)
+    .map((text) => clipped(text))
+    .join(", ") + (texts.length > 5 ? ", ..." : "");

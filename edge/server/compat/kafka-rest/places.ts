@@ -2,11 +2,11 @@
 
 import { catchUpWith } from "../../../../src/broker/late-metadata.ts";
 import type { OffsetSpec, TopicDescription, TopicView } from "../../../../src/broker/broker.ts";
+import { clipped } from "../../../../src/clipped.ts";
 import { Fault, faultOf, granted } from "../../../../src/errors.ts";
 import { byTopic, fetchOffsets } from "../../group-requests.ts";
 import { unknownPartition } from "../../placement.ts";
 import type { RouteContext } from "../../route-context.ts";
-import { clipped } from "../../validate.ts";
 import type { Place } from "./json-body.ts";
 
 export interface KnownPlace extends Place {

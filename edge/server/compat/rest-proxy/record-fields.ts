@@ -1,8 +1,8 @@
 // How both versions read the members of a record that is to be written, and other bodies in which no member may be lost.
 
+import { clipped } from "../../../../src/clipped.ts";
 import { members, objectOf, type Reader } from "../../../../src/registry/json-fields.ts";
 import { decodeBase64 } from "../../record-json.ts";
-import { clipped } from "../../validate.ts";
 import { fail } from "./errors.ts";
 
 /** objectOf(), but an unknown member is refused: a misspelt `value` must not become a tombstone, nor a misspelt

@@ -5,6 +5,7 @@
 
 import type { Action } from "../../../../src/authorize.ts";
 import { decodeUtf8 } from "../../../../src/bytes/unicode.ts";
+import { clipped } from "../../../../src/clipped.ts";
 import { granted } from "../../../../src/errors.ts";
 import type { StreamName } from "../../../../src/s2/catalog.ts";
 import { s2Error } from "../../../../src/s2/errors.ts";
@@ -15,7 +16,7 @@ import { parseInSteps, TooMuch, type ValuesWanted } from "../../json-values.ts";
 import { takeObjectTurn } from "../../object-turn.ts";
 import type { RouteContext } from "../../route-context.ts";
 import { throttle } from "../../throttling.ts";
-import { clipped, faultsOf } from "../../validate.ts";
+import { faultsOf } from "../../validate.ts";
 
 export interface Call {
   readonly http: RouteContext;

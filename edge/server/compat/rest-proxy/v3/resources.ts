@@ -1,11 +1,11 @@
 // The envelope of v3: each resource has a kind, a link to itself, a name, and links to its neighbours.
 
+import { clipped } from "../../../../../src/clipped.ts";
 import { mediaTypes } from "../../../../contract/names.ts";
 import type { HttpAnswer } from "../../../../http/message.ts";
 import { answerListing } from "../../../listing.ts";
 import { respond } from "../../../response-headers.ts";
 import type { RouteContext } from "../../../route-context.ts";
-import { clipped } from "../../../validate.ts";
 import type { Operation } from "../../kafka-rest/operation.ts";
 import { fail } from "../errors.ts";
 import { linkTo } from "../links.ts";
