@@ -91,14 +91,14 @@ export function noPlaceFor(turn: Turn, groupId: string): Refusal | null {
 /** Why the state cannot grow by so many bytes; null: it can. What does not grow is never refused. */
 export function noRoomFor(turn: Turn, bytes: number, kind: keyof typeof partsMax): Refusal | null {
   if (bytes <= 0) return null;
-  const { usage, room, heard } = turn.memory;
+  const { usage, room, sessions } = turn.memory;
   const { own, shared } = partsMax[kind];
   const what = `${bytes} more bytes of offsets and members`;
   if (!fits(turn, "bytes", turn.settings.stateBytesMax * own - bytes)) {
     const detail = `This coordinator has no room for ${what}: delete groups that nobody uses`;
     return refuse("coordinator_not_available", detail);
   }
-  const part = kind === "plain" && heard.size < fewMembers ? Infinity : shared;
+  const part = kind === "plain" && sessions.size < fewMembers ? Infinity : shared;
   if (room.lends(usage, { bytes, part }, turn)) return null;
   return refuse("coordinator_not_available", nodeIsFull(what));
 }
@@ -126,7 +126,7 @@ function fits({ memory: { usage }, now }: Turn, what: keyof Counts, max: number)
 /** Cost: a walk over all. */
 export function countUsage(
   states: ReadStates<Groups["state"]>,
-  { classic, heard }: GroupMemory,
+  { classic, sessions }: GroupMemory,
   topics: Topics,
 ): Counts {
   const names = new Set([...groupIds(states), ...configuredGroups(states), ...classic.keys()]);
@@ -134,7 +134,7 @@ export function countUsage(
   const stored = sumOf(states.keys(), (key) => stateBytes(states.get(key), topics));
   const members =
     sumOf(classic, ([id, group]) => classicGroupBytes(group, groupState(states, id))) +
-    sumOf(heard.keys(), sessionBytes);
+    sumOf(sessions.keys(), sessionBytes);
   return { groups: names.size, bytes: sumOf(names, textBytes) + stored + members };
 }
 
@@ -148,7 +148,7 @@ export function noPlaceForMember(
   if (members >= membersMax)
     return refuse("group_max_size_reached", `Group ${groupId} has its ${membersMax} members`);
   const bytes = sessionBytes(deadlineName("session", groupId, memberId));
-  if (turn.memory.heard.size < sessionsMax) return noRoomFor(turn, bytes, "plain");
+  if (turn.memory.sessions.size < sessionsMax) return noRoomFor(turn, bytes, "plain");
   return refuse("coordinator_not_available", `This coordinator has its ${sessionsMax} members`);
 }
 

@@ -105,9 +105,7 @@ export function groupMachine(given: {
         deferred: new Set(),
         misplaced: new Set(),
         searches: new Map(),
-        heard: new Map(),
-        acknowledged: new Set(),
-        untaken: new Map(),
+        sessions: new Map(),
         usage,
         room,
         unheard: null,
@@ -350,7 +348,7 @@ function expire(turn: Turn, name: string): void {
     case "sync":
       return classic && syncTimeIsUp(turn, classic);
     case "session":
-      turn.forgetSession(name);
+      turn.memory.sessions.delete(name);
       if (classic !== undefined) return sessionIsOver(turn, classic, memberId);
       removeShareMember(turn, { groupId, memberId });
       return dropFromConsumer(turn, { groupId, memberId }, "was not heard within its session");

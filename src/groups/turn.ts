@@ -34,13 +34,18 @@ export interface GroupMemory {
   readonly misplaced: Set<string>;
   /** Searches for topics by pattern that are under way; null: about to begin. */
   readonly searches: Map<string, Search | null>;
-  /** When a member's session began last, by the name of its deadline; monotonic, ms. */
-  readonly heard: Map<string, number>;
-  /** Those of `heard` that have named their present assignment as what they own. */
-  readonly acknowledged: Set<string>;
-  /** What some of `heard` were given since they last said what they own. */
-  readonly untaken: Map<string, OwnedPartitions>;
+  /** Of members, by the name of their deadline. */
+  readonly sessions: Map<string, Session>;
   unheard: Unheard | null;
+}
+
+export interface Session {
+  /** When the member spoke last; monotonic, ms. */
+  readonly heardAt: number;
+  /** Of a consumer group's member: it has named its present assignment as what it owns ... */
+  isAcknowledged?: boolean;
+  /** ... and what it was given since it last said what it owns. */
+  untaken?: OwnedPartitions;
 }
 
 export interface Groups {
@@ -140,26 +145,19 @@ export class Turn {
   /** In so many ms; null: not any more. */
   remind(kind: DeadlineKind, groupId: string, memberId: string, inMs: number | null): void {
     const name = deadlineName(kind, groupId, memberId);
-    if (kind === "session" && inMs !== null) this.memory.heard.set(name, this.now);
-    else if (kind === "session") this.forgetSession(name);
+    const { sessions } = this.memory;
+    if (kind === "session" && inMs === null) sessions.delete(name);
+    else if (kind === "session") sessions.set(name, { ...sessions.get(name), heardAt: this.now });
     this.#deadlines.push([name, inMs === null ? null : this.now + inMs]);
   }
 
-  /** By the name of its deadline. */
-  forgetSession(name: string): void {
-    this.memory.heard.delete(name);
-    this.memory.acknowledged.delete(name);
-    this.memory.untaken.delete(name);
-  }
-
-  forgetUntaken(groupId: string, memberId: string): void {
-    this.memory.untaken.delete(deadlineName("session", groupId, memberId));
+  sessionOf(groupId: string, memberId: string): Session | undefined {
+    return this.memory.sessions.get(deadlineName("session", groupId, memberId));
   }
 
   /** How long ago the member spoke, ms. */
   silentMs(groupId: string, memberId: string): number {
-    const heard = this.memory.heard.get(deadlineName("session", groupId, memberId));
-    return Math.round(this.now - (heard ?? this.now));
+    return Math.round(this.now - (this.sessionOf(groupId, memberId)?.heardAt ?? this.now));
   }
 
   decision(): Decision<Groups> {

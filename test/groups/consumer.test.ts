@@ -154,7 +154,9 @@ describe("a member of a consumer group", () => {
         ({ memberEpoch } = beat(club, "ben", memberEpoch, more));
       };
       const untaken = () =>
-        [...club.trial.memory.untaken.values()].flat().flatMap(({ partitions }) => partitions);
+        [...club.trial.memory.sessions.values()].flatMap(({ untaken = [] }) =>
+          untaken.flatMap(({ partitions }) => partitions),
+        );
       step({ pattern: "orders" });
       step();
       expect(untaken()).toHaveLength(4);

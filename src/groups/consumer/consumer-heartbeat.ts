@@ -16,13 +16,12 @@ import {
   memberRecords,
   type ConsumerState,
   type MemberState,
-  type OwnedPartitions,
   type TopicPartitions,
 } from "../group-state.ts";
 import type { GroupRecord, KeyOf } from "../record-types.ts";
 import type { AnswerOf, OwnedByMember, RequestOf } from "../requests.ts";
 import { consumerMemberBytes, saidBytes } from "../sizes.ts";
-import { deadlineName, type Turn } from "../turn.ts";
+import type { Session, Turn } from "../turn.ts";
 import { assignWhenDue, consumerState, refresh, wantedTopics } from "./assignment.ts";
 import { assignors } from "./assignors.ts";
 import { patternFault, searchSoon } from "./patterns.ts";
@@ -89,16 +88,16 @@ export function consumerHeartbeat(
   if (isNewPattern) searchSoon(turn, groupId);
   const timeoutMs = sessionMs(turn, groupId, after);
   turn.remind("session", groupId, memberId, timeoutMs);
-  const isKnown = noteAcknowledgement(turn, request, { before, after });
-  const untaken = noteUntaken(turn, request, { before, after });
+  const session = turn.sessionOf(groupId, memberId)!;
+  noteOwned(session, request, { before, after });
+  const isTold = !session.isAcknowledged || mustTell(request, before);
   return {
     ok: true,
     memberId,
     memberEpoch: after.current.memberEpoch,
     // A poll may wait for one interval, and its caller for another before it speaks again.
     heartbeatIntervalMs: Math.min(heartbeatMs(turn, groupId), Math.floor(timeoutMs / 3)),
-    assignment:
-      !isKnown || mustTell(request, before) ? assignmentOf({ before, after }, untaken) : null,
+    assignment: isTold ? assignmentOf({ before, after }, session) : null,
     ...(pattern !== "" && { forbiddenTopics: metadata.forbiddenTopics }),
   };
 }
@@ -110,7 +109,7 @@ export function advance(
   said: { readonly before: MemberState } & Pick<MemberState, "metadata"> & Pick<Heartbeat, "owned">,
 ): MemberState {
   const { before, metadata, owned } = said;
-  if (owned !== null) turn.forgetUntaken(key.groupId, key.memberId);
+  if (owned !== null) delete turn.sessionOf(key.groupId, key.memberId)?.untaken;
   const why = changeOf(before.metadata, metadata, key.memberId);
   if (why !== null || !isEqual(metadata, before.metadata))
     turn.write([{ type: "consumerMember", key, value: metadata }]);
@@ -187,37 +186,21 @@ export function sizeFault(
   );
 }
 
-/** Whether the member has named its assignment since that changed last. To have told it is not enough: the answer may have
- *  gone to a delayed heartbeat, for which nobody waits, and later ones leave out what the member owns. */
-function noteAcknowledgement(
-  { memory: { acknowledged } }: Turn,
-  { groupId, memberId, owned }: Heartbeat,
+/** To have told the assignment is not enough: the answer may have been lost, or gone to a delayed heartbeat, for which nobody
+ *  waits, and later ones leave out what the member owns. Who misses the answer to its join joins again. */
+function noteOwned(
+  session: Session,
+  { memberEpoch, owned }: Heartbeat,
   { before, after }: Readonly<Record<"before" | "after", MemberState>>,
-): boolean {
-  const name = deadlineName("session", groupId, memberId);
-  const { assignedPartitions: assigned } = after.current;
-  const isKnown =
-    isEqual(assigned, before.current.assignedPartitions) &&
-    (owned === null ? acknowledged.has(name) : hasExactly(owned, assigned));
-  if (isKnown) acknowledged.add(name);
-  else acknowledged.delete(name);
-  return isKnown;
-}
-
-/** What the member was given since it last said what it owns. It may not have heard of that; who misses the answer to its
- *  join joins again. Never more than it has or must give up, for nothing else counts against the bounds. */
-function noteUntaken(
-  { memory: { untaken } }: Turn,
-  { groupId, memberId, memberEpoch, owned }: Heartbeat,
-  { before, after }: Readonly<Record<"before" | "after", MemberState>>,
-): OwnedPartitions {
-  const name = deadlineName("session", groupId, memberId);
+): void {
   const [had, has] = [before.current.assignedPartitions, after.current.assignedPartitions];
-  if (has !== had && memberEpoch !== epochs.join) {
-    const taken = [...without(had, untaken.get(name) ?? []), ...(owned ?? [])];
-    untaken.set(name, without([...has, ...after.current.partitionsPendingRevocation], taken));
-  }
-  return untaken.get(name) ?? [];
+  session.isAcknowledged =
+    isEqual(has, had) &&
+    (owned === null ? session.isAcknowledged === true : hasExactly(owned, has));
+  if (has === had || memberEpoch === epochs.join) return;
+  const taken = [...without(had, session.untaken ?? []), ...(owned ?? [])];
+  // Never more than it has or must give up, for nothing else counts against the bounds.
+  session.untaken = without([...has, ...after.current.partitionsPendingRevocation], taken);
 }
 
 /** Whether even a member that has named it is told again: an answer may have been lost, and librdkafka does not ask anew as
@@ -243,7 +226,7 @@ function isWhole({ rebalanceTimeoutMs, topics, pattern }: Heartbeat): boolean {
  *  once: Java's client does answer, however busy its application is, and to take and give up would cost it several polls. */
 function assignmentOf(
   { before, after }: Readonly<Record<"before" | "after", MemberState>>,
-  untaken: OwnedPartitions,
+  { untaken = [] }: Session,
 ): readonly OwnedByMember[] {
   const { assignedPartitions: kept, partitionsPendingRevocation: leaving } = after.current;
   const isStuck = before.current.state === memberStates.unrevoked && hasExactly(untaken, leaving);

@@ -33,7 +33,7 @@ export function leaveConsumerGroup(
       partitionsPendingRevocation: [],
     };
     turn.remind("revoke", groupId, memberId, null);
-    turn.forgetUntaken(groupId, memberId);
+    delete turn.sessionOf(groupId, memberId)?.untaken;
     turn.write([{ type: "memberAssignment", key: { groupId, memberId }, value }]);
   } else removeMembers(turn, groupId, [memberId], `${instanceId ?? memberId} left`);
   return { ok: true, memberId, memberEpoch, heartbeatIntervalMs: 0, assignment: null };
