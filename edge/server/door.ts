@@ -216,7 +216,6 @@ export function createDoor({ broker, slabs, world, options = {} }: DoorParts): D
       closing.abort();
       services.feeds.close();
       services.codecs.close();
-      services.liveStats.close();
       services.deadlines.close();
     },
   };

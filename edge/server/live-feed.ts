@@ -26,8 +26,6 @@ export interface Subscriber {
   /** The feed has moved on. */
   flow(): void;
   finish(end: TailEnd): void;
-  /** The door closes. */
-  drop(): void;
 }
 
 export interface Chunk extends Events {
@@ -150,7 +148,7 @@ export class LiveFeeds {
     chunk.feed.chunks.delete(chunk.number);
   }
 
-  /** For a tail that may have no feed: `end` is called when the door closes, unless the answer was called before. */
+  /** `end` is called when the door closes, unless the answer was called before. */
   onClose(end: () => void): () => void {
     this.#ends.add(end);
     return () => void this.#ends.delete(end);
@@ -158,7 +156,6 @@ export class LiveFeeds {
 
   close(): void {
     for (const end of this.#ends) end();
-    for (const feed of this.#feeds.values()) feed.close();
   }
 }
 
@@ -228,10 +225,6 @@ export class LiveFeed {
     this.#endSleep?.();
     this.#services.deadlines.remove(this.#sign);
     this.#stop();
-  }
-
-  close(): void {
-    for (const subscriber of this.#subscribers) subscriber.drop();
   }
 
   #wake(): void {

@@ -37,10 +37,6 @@ export class LiveStats {
     this.#feeds.set(key, feed);
     return new Follower(services, feed, reader);
   }
-
-  close(): void {
-    for (const feed of this.#feeds.values()) feed.close();
-  }
 }
 
 class Feed {
@@ -70,10 +66,6 @@ class Feed {
     if (!this.#followers.delete(follower) || this.#followers.size > 0) return;
     this.#timer?.cancel();
     this.#unused();
-  }
-
-  close(): void {
-    for (const follower of this.#followers) follower.drop();
   }
 
   async #look(): Promise<void> {
@@ -138,7 +130,7 @@ class Follower implements LiveSource, Member {
     this.#hasRoom = true;
   }
 
-  /** Idempotent: the door closes, or there are too many. */
+  /** Idempotent: there are too many. */
   drop(): void {
     if (this.#isOver) return;
     this.left();

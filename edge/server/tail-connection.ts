@@ -24,7 +24,7 @@ export interface TailLine {
   hasRoom(): boolean;
   /** The first are a checkpoint, which is sent with or without room. */
   send(events: Events): void;
-  /** Once. null: the door closes, or there are too many tails. */
+  /** Once. null: there are too many tails. */
   end(why: TailEnd | null): void;
 }
 
@@ -114,7 +114,7 @@ export class TailConnection implements Subscriber, Member {
     this.#line.end(why);
   }
 
-  /** The door closes, or there are too many tails. */
+  /** There are too many tails. */
   drop(): void {
     this.finish(null);
   }

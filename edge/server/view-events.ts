@@ -15,7 +15,7 @@ import { waitInDebt } from "./throttling.ts";
 type Follow = (signal: AbortSignal) => AsyncIterable<TailEvent | null>;
 
 export function viewEvents(call: RouteContext, follow: Follow): LiveBody {
-  const { waiters, world, closing } = call.services;
+  const { waiters, world } = call.services;
   return (line) => {
     const over = new AbortController();
     const { signal } = over;
@@ -24,7 +24,6 @@ export function viewEvents(call: RouteContext, follow: Follow): LiveBody {
       over.abort();
       drained.resolve();
       waiters.leave(member);
-      closing.removeEventListener("abort", drop);
     };
     const drop = (): void => {
       if (signal.aborted) return;
@@ -58,7 +57,6 @@ export function viewEvents(call: RouteContext, follow: Follow): LiveBody {
       if (signal.aborted) return;
       await write(problemEvent(refusalOf(thrown), call.context.requestId));
     };
-    closing.addEventListener("abort", drop);
     waiters.take(member);
     void run().catch(tell).finally(drop);
     return { drained: () => drained.resolve(), left };

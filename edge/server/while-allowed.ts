@@ -1,4 +1,5 @@
-// Server-sent events that end, with a `problem` event, when their caller's credential or right does.
+// Server-sent events that end, with a `problem` event, when their caller's credential or right does, and without one when the
+// door closes.
 
 import { encodeUtf8 } from "../../src/bytes/unicode.ts";
 import type { Refusal } from "../../src/errors.ts";
@@ -13,11 +14,15 @@ export function whileAllowed(
   also?: () => Refusal | null,
 ): LiveBody {
   return (line) => {
-    const stop = call.watch((why) => {
+    const { closing, feeds } = call.services;
+    const end = (why?: Refusal): void => {
+      stop();
       source.left();
-      line.write(encodeUtf8(problemEvent(why, call.context.requestId)));
+      if (why !== undefined) line.write(encodeUtf8(problemEvent(why, call.context.requestId)));
       line.end();
-    }, also);
+    };
+    const stops = [call.watch(end, also), feeds.onClose(end)];
+    const stop = (): void => stops.splice(0).forEach((one) => one());
     const source = body({
       write: (bytes) => line.write(bytes),
       end() {
@@ -25,6 +30,8 @@ export function whileAllowed(
         line.end();
       },
     });
+    // Behind the body's first words: a tail has told where to come back to.
+    if (closing.aborted) end();
     return {
       drained: () => source.drained(),
       left() {

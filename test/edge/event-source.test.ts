@@ -41,3 +41,17 @@ test.each(["/v1/topics/t/tail?", "/v1/tail?topic=t", "/v1/stats/live?"])(
     expect(answer.status).toBe(200);
   },
 );
+
+test.each(["/v1/topics/t/tail", "/v1/tail?topic=t", "/v1/stats/live"])(
+  "%s ends also if the door closes while it begins",
+  async (path) => {
+    const answering = node.send(`GET ${path}`);
+    node.door.close();
+    const answer = await answering;
+    expect(answer.status).toBe(200);
+    let isOver = false;
+    void answer.text().then(() => (isOver = true));
+    await node.world.run(100);
+    expect(isOver).toBe(true);
+  },
+);
