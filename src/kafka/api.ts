@@ -24,8 +24,13 @@ export interface Call {
   readonly address: string;
   /** Address at which the client reached this node. */
   readonly reachedAt: { readonly host: string; readonly port: number };
-  /** Whose requests are answered in order. `isCutOff`: the node has dropped it, with all that was unsent. */
-  readonly connection: { readonly isCutOff?: boolean };
+  /** Whose requests are answered in order. */
+  readonly connection: {
+    /** The node has dropped it, with all that was unsent. */
+    readonly isCutOff?: boolean;
+    /** Settles when the latest request that it has begun is handed over, or is over. */
+    readonly handedOver?: Promise<void>;
+  };
   /** What answers of records may weigh. */
   readonly answerRoom: AnswerRoom;
   readonly waitingFetches: WaitingFetches;
@@ -48,7 +53,7 @@ export interface Call {
   resume(): Promise<void> | undefined;
   /** The answer is sent so much later, ms; meanwhile only its bytes are kept. */
   delayAnswer(ms: number): void;
-  /** The broker has all batches of this write: the connection's next one may begin before this one is answered. */
+  /** This write or commit has its place: the connection's next one may go on before this one is answered. */
   readonly handedOver: () => void;
   /** The request's memory around a view that was read of it; held as long as the handler works. */
   sliceOf(view: Uint8Array): Slice;

@@ -2,7 +2,7 @@
 //
 //  unread -> frame -> waiting -> handler -> slot -> socket
 //                        ^          \--- the next one begins when this one is answered; a write begins at once behind a write,
-//                        |               so that five batches in flight share one flush
+//                        |               so that five batches in flight share one flush; so do commits that wait in a row (commit-batch.ts)
 //                        \--- the socket is not read while much waits here, while the node has enough to write, or while a
 //                              large request has no room (request-room.ts)
 //
@@ -20,7 +20,14 @@ import type { Asker } from "../sockets/under-way.ts";
 import type { TurnBudget } from "../turn-budget.ts";
 import { budgetOf } from "./budget.ts";
 import type { ConnectionParts } from "./connection-parts.ts";
-import { answerRaw, readHead, type Client, type Outgoing, type RequestHead } from "./dispatcher.ts";
+import {
+  answerRaw,
+  isSameCommitter,
+  readHead,
+  type Client,
+  type Outgoing,
+  type RequestHead,
+} from "./dispatcher.ts";
 import { logEntryOf } from "./failed-request.ts";
 import { apiOf, isInSlab, move, weightOf, type Frame } from "./frame.ts";
 import { Inbox, type BadStart } from "./inbox.ts";
@@ -260,12 +267,13 @@ export class Connection implements ListedConnection {
 
   /** Begins what may begin. */
   #next(): void {
-    for (;;) {
+    for (let begun: Frame | null = null; ;) {
       const [frame] = this.#inbox.waiting;
       if (frame === undefined || this.#isClosed || this.#isEnding || this.#isOver) return;
       // Who does not read its answers gets no further ones.
       if (this.#unsent.bytes > 0) return;
-      if (this.#slots.length > 0 && !this.#mayFollow(frame)) return;
+      const follows = this.#slots.length > 0;
+      if (follows && !this.#mayFollow(frame, begun)) return;
       if (this.#isMuted(frame)) return;
       this.#inbox.waiting.shift();
       if (frame.isWrite && !isInSlab(frame))
@@ -273,14 +281,19 @@ export class Connection implements ListedConnection {
       this.#onlyWrites = frame.isWrite && !this.#session.isRaw;
       const slot: Slot = { frame, bytes: 0, answer: null };
       this.#slots.push(slot);
+      if (follows && !frame.isWrite) this.#count(slot, weightOf(frame));
+      begun = this.#session.isRaw ? null : frame;
       void this.#answer(frame, slot);
     }
   }
 
-  /** If not, it is tried again behind the next answer. Half of the room stays for connections with nothing under way. */
-  #mayFollow(frame: Frame): boolean {
-    if (!this.#onlyWrites || !frame.isWrite) return false;
-    return this.#parts.underWay.hasAmpleRoom(this.#askerOf(frame));
+  /** If not, it is tried again behind the next answer. Half of the room stays for connections with nothing under way.
+   *  `begun`: in this very moment, so that it is not with a coordinator yet. */
+  #mayFollow(frame: Frame, begun: Frame | null): boolean {
+    const isAlike = frame.isWrite
+      ? this.#onlyWrites
+      : begun !== null && isSameCommitter(begun.slice.bytes, frame.slice.bytes);
+    return isAlike && this.#parts.underWay.hasAmpleRoom(this.#askerOf(frame));
   }
 
   #isMuted(frame: Frame): boolean {

@@ -7,7 +7,8 @@
 // and ends it too: a client that waits for an answer would wait for ever. The writes of a connection reach the broker in their
 // order, however many turns each takes. Left to others: sockets, and the order of answers.
 
-import { putInt32 } from "../bytes/big-endian.ts";
+import { Buffer } from "node:buffer";
+import { int16At, int32At, putInt32 } from "../bytes/big-endian.ts";
 import type { Slice } from "../bytes/slab.ts";
 import { partOf } from "../bytes/slab.ts";
 import { refuse, type Refusal } from "../errors.ts";
@@ -24,6 +25,7 @@ import { ConnectionEnd, isInLevel, type Api, type Call } from "./api.ts";
 import { apis } from "./api-table.ts";
 import { produce } from "./apis/00-produce.ts";
 import { fetch } from "./apis/01-fetch.ts";
+import { offsetCommit } from "./apis/08-offset-commit.ts";
 import { apiVersions, unknownVersionAnswer } from "./apis/18-api-versions.ts";
 import type { HostPort } from "./addresses.ts";
 import type { Budget } from "./budget.ts";
@@ -61,9 +63,8 @@ export interface Client {
   readonly signal: AbortSignal;
   /** So many bytes more were made of a request; below 0 they are given back. */
   keep(bytes: number): void;
-  /** Settles when its latest request is with the broker, or is over. The dispatcher's own. */
+  /** Both as in Call.connection; this one is the dispatcher's to set. */
   handedOver?: Promise<void>;
-  /** As in Call.connection. */
   isCutOff?: boolean;
 }
 
@@ -116,13 +117,35 @@ export function readHead(bytes: Uint8Array): RequestHead {
 /** Of a Produce request, by its first two fields. false: also when they cannot be read. */
 export function isAcksZero(request: Uint8Array): boolean {
   try {
-    const { api, version, reader } = readHead(request);
-    const transactionalIdBytes = version >= api.flexible ? reader.uvarint() - 1 : reader.int16();
-    if (transactionalIdBytes > 0) reader.string(transactionalIdBytes);
-    return reader.int16() === 0;
+    const head = readHead(request);
+    skipText(head);
+    return head.reader.int16() === 0;
   } catch {
     return false;
   }
+}
+
+/** Whether both are commits that say the same before their topics: client, group, member and generation. */
+export function isSameCommitter(first: Uint8Array, next: Uint8Array): boolean {
+  if (int16At(first, 0) !== offsetCommit.key || int32At(first, 0) !== int32At(next, 0))
+    return false;
+  try {
+    const head = readHead(first);
+    const { version, reader } = head;
+    skipText(head);
+    reader.int32();
+    skipText(head);
+    if (version >= 7) skipText(head);
+    if (version <= 4) reader.int64();
+    const behindId = [8, reader.at];
+    return Buffer.compare(first.subarray(...behindId), next.subarray(...behindId)) === 0;
+  } catch {
+    return false;
+  }
+}
+
+function skipText({ api, version, reader }: RequestHead): void {
+  reader.take(Math.max(0, version >= api.flexible ? reader.uvarint() - 1 : reader.int16()));
 }
 
 export class Dispatcher {

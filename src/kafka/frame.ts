@@ -112,7 +112,7 @@ function copy(from: Uint8Array, to: Uint8Array, at: number): number {
 /** The key of its API. It must be whole. */
 export const apiOf = ({ slice }: Frame): number => int16At(slice.bytes, 0);
 
-/** Once its connection has ended. A write's objects count from its start (write-weight.ts); those of others are several times their size. */
+/** Once its connection has ended, or behind another commit. A write's objects count from its start (write-weight.ts); those of others are several times their size. */
 export const weightOf = ({ slice, isWrite }: Frame): number =>
   isWrite ? slice.bytes.length : requestBytes + slice.bytes.length * 8;
 

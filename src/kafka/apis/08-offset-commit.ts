@@ -2,6 +2,7 @@
 
 import type { AnswerOf, RequestOf } from "../../broker/groups.ts";
 import { api, type Call } from "../api.ts";
+import { commitInBatch } from "../commit-batch.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
 import { auditMove, partitionOutcome, topicOf } from "../group-requests.ts";
 import { array, int16, int32, int64, string, uuid, type Read } from "../../schema/field.ts";
@@ -41,14 +42,10 @@ export const offsetCommit = api({
     }),
   },
   handle: (request, call) =>
-    answerCommit(request, call, (commit) =>
-      call.services.groups.ask({
-        kind: "commitOffsets",
-        ...commit,
-        knowsEpochs: call.version >= 9,
-        retentionMs: request.retentionTimeMs,
-      }),
-    ),
+    answerCommit(request, call, (commit) => {
+      const how = { knowsEpochs: call.version >= 9, retentionMs: request.retentionTimeMs };
+      return commitInBatch({ kind: "commitOffsets", ...commit, ...how }, call);
+    }),
 });
 
 interface CommitRequest {

@@ -1,0 +1,125 @@
+// Commits that are sent ahead, as by a consumer that commits asynchronously.
+
+import { afterAll, afterEach, expect, spyOn, test } from "bun:test";
+import fc from "fast-check";
+import type { RequestOf } from "../../src/broker/groups.ts";
+import { codes } from "../../src/errors.ts";
+import { startCluster } from "../../src/testing/index.ts";
+import { must } from "../broker/harness.ts";
+import { answerOf, apiNamed, requestBytes, WireClient, type Asked } from "./wire-client.ts";
+
+const cluster = await startCluster({ nodes: 1 });
+afterAll(() => cluster[Symbol.asyncDispose]());
+const { groups, topics } = cluster.node(1).running!.broker;
+for (const name of ["a", "b"]) await cluster.createTopic(name, { partitions: 2 });
+const asks = spyOn(groups, "ask");
+afterEach(() => void asks.mockClear());
+
+type Place = readonly [topic: string, partition: number, metadata?: string];
+
+function commit(offset: number, places: readonly Place[], { version = 9, ...who } = {} as Who) {
+  const named = places.map(([name, partitionIndex, committedMetadata = ""]) => ({
+    name,
+    topicId: topics.named(name)?.topicId,
+    partitions: [{ partitionIndex, committedOffset: offset, committedMetadata }],
+  }));
+  const body = { groupId: "g", memberId: "", topics: named, ...who };
+  return { name: "OffsetCommit", version, body, correlationId: offset };
+}
+
+type Who = { readonly version?: number } & Readonly<Record<string, unknown>>;
+
+/** The error codes of each. All are sent before the first is answered. */
+async function sendAhead(requests: readonly Asked[]): Promise<number[][]> {
+  await using client = await WireClient.connect(cluster.node(1).kafka);
+  await client.send(Buffer.concat(requests.map(requestBytes)));
+  const heard = [];
+  for (const asked of requests) {
+    const answer = answerOf(asked, (await client.frame())!) as {
+      correlationId: number;
+      topics: { partitions: { errorCode: number }[] }[];
+    };
+    expect(answer.correlationId).toBe(asked.correlationId!);
+    heard.push(answer.topics.flatMap(({ partitions }) => partitions.map((one) => one.errorCode)));
+  }
+  return heard;
+}
+
+async function stored(groupId: string): Promise<string[]> {
+  const all = { groupId, memberId: null, memberEpoch: -1, topics: null };
+  const told = must(await groups.ask({ kind: "fetchOffsets", ...all }, { where: "here" }));
+  return told.topics
+    .flatMap(({ topic, partitions }) =>
+      partitions.map((one) => `${topic}-${one.partition} ${one.offset} ${one.metadata}`.trim()),
+    )
+    .sort();
+}
+
+const sentCommits = () =>
+  asks.mock.calls.flatMap(([one]) =>
+    one.kind === "commitOffsets" ? (one as RequestOf<"commitOffsets">) : [],
+  );
+
+const [first, last] = apiNamed("OffsetCommit").versions;
+const versions = Array.from({ length: last - first + 1 }, (_, at) => first + at);
+
+test.each(versions)("in version %d a hundred share a few flushes", async (version) => {
+  const groupId = `version ${version}`;
+  const requests = Array.from({ length: 100 }, (_, n) =>
+    commit(n, [["a", n % 2]], { version, groupId }),
+  );
+  expect(await sendAhead(requests)).toEqual(requests.map(() => [0]));
+  expect(sentCommits().length).toBeLessThan(20);
+  expect(await stored(groupId)).toEqual(["a-0 98", "a-1 99"]);
+});
+
+test("of those that name the same partitions only the last is stored", async () => {
+  const places = [0, 1].map((partition): Place => ["a", partition]);
+  await sendAhead(Array.from({ length: 20 }, (_, n) => commit(n, places, { groupId: "same" })));
+  expect(new Set(sentCommits().map((one) => one.topics.length))).toEqual(new Set([2]));
+  expect(await stored("same")).toEqual(["a-0 19", "a-1 19"]);
+});
+
+test.each<[number, Who]>([
+  ...versions.map((version): [number, Who] => [version, { groupId: "h" }]),
+  ...versions.map((version): [number, Who] => [version, { generationIdOrMemberEpoch: -2 }]),
+  ...versions.map((version): [number, Who] => [version, { memberId: "m" }]),
+  [7, { groupInstanceId: "i" }],
+  [9, { groupInstanceId: "i" }],
+  [4, { retentionTimeMs: 1 }],
+  [8, { version: 9 }],
+])("in version %d one with %j goes alone", async (version, other) => {
+  await sendAhead([{}, {}, other, {}].map((who, n) => commit(n, [["a", 0]], { version, ...who })));
+  expect(sentCommits()).toHaveLength(4);
+});
+
+test("a refusal is heard by all", async () => {
+  const who = { groupId: "nobody's", generationIdOrMemberEpoch: 3 };
+  const heard = await sendAhead([0, 1, 2].map((n) => commit(n, [["a", n % 2]], who)));
+  expect(heard.flat()).toEqual([0, 1, 2].map(() => codes.group_id_not_found.kafka));
+});
+
+test("answers and offsets are those of commits that are made one by one", async () => {
+  const place = fc.tuple(
+    fc.constantFrom("a", "a", "b", "missing"),
+    fc.constantFrom(0, 0, 1, 2),
+    fc.constantFrom("", "", "note", "x".repeat(5_000)),
+  );
+  let runs = 0;
+  await fc.assert(
+    fc.asyncProperty(
+      fc.array(fc.array(place, { maxLength: 2 }), { size: "medium", maxLength: 30 }),
+      async (all) => {
+        const [ahead, inTurn] = [`ahead ${++runs}`, `in turn ${runs}`];
+        const wanted = [];
+        for (const [n, places] of all.entries())
+          wanted.push(...(await sendAhead([commit(n, places, { groupId: inTurn })])));
+        expect(
+          await sendAhead(all.map((places, n) => commit(n, places, { groupId: ahead }))),
+        ).toEqual(wanted);
+        expect(await stored(ahead)).toEqual(await stored(inTurn));
+      },
+    ),
+    { numRuns: 40 },
+  );
+});
