@@ -61,7 +61,8 @@ export class LazyShares {
   }
 
   close(): void {
-    void this.#service?.then((service) => service.close());
+    // Whoever opened it has heard of a load that failed.
+    void this.#service?.catch(() => null).then((service) => service?.close());
   }
 
   /** A group goes before its offsets; where they outlive it, deleting it once more takes them away. */
