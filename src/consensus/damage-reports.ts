@@ -13,6 +13,7 @@ import { Fault, messageOf } from "../errors.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
 import type { LocalReplicaId } from "../quantities.ts";
 import type { World } from "../world.ts";
+import { raftIdOf } from "./identity.ts";
 import { keepRecords, type KeepBatches, type Kept } from "./keep-records.ts";
 import type { DamagedReplica, LostRecords, UnkeptReplica } from "./replica.ts";
 
@@ -42,8 +43,8 @@ interface Keeping {
 export class DamageReports {
   readonly #parts: DamageReportsParts;
   readonly #listeners = new Set<(damaged: DamagedReplica) => void>();
-  /** Told so far, of logs that are here. */
-  readonly #told = new Set<DamagedReplica>();
+  /** The last that was told of each replica, by log and Raft id, of logs that are here. */
+  readonly #told = new Map<string, Map<number, DamagedReplica>>();
   /** By log, until its replica ends. */
   readonly #keepings = new Map<string, Keeping>();
   #isClosed = false;
@@ -54,7 +55,7 @@ export class DamageReports {
 
   listen(listener: (damaged: DamagedReplica) => void): () => void {
     this.#listeners.add(listener);
-    for (const damaged of this.#told) listener(damaged);
+    for (const ofLog of this.#told.values()) for (const one of ofLog.values()) listener(one);
     return () => void this.#listeners.delete(listener);
   }
 
@@ -112,11 +113,12 @@ export class DamageReports {
     const keeping = this.#keepings.get(logId);
     await keeping?.attempt;
     this.#keepings.delete(logId);
-    for (const damaged of this.#told) if (damaged.logId === logId) this.#told.delete(damaged);
+    this.#told.delete(logId);
   }
 
   #tell(damaged: DamagedReplica): void {
-    this.#told.add(damaged);
+    const ofLog = this.#told.get(damaged.logId) ?? new Map<number, DamagedReplica>();
+    this.#told.set(damaged.logId, ofLog.set(raftIdOf(damaged.identity), damaged));
     for (const listener of this.#listeners) listener(damaged);
   }
 
