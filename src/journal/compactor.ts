@@ -28,7 +28,20 @@ const restMs = 5;
 /** After a job that found no room, or no writer to rely on. */
 const retryMs = 5_000;
 
-export interface CompactorParts {
+export interface CompactorEvents {
+  /** The catalogue was found damaged while the journal was open, and is being made again. */
+  readonly onCatalogueFault?: (fault: Fault) => void;
+  /** Sealing has begun to fail. It is tried again; writes are refused once the flat files are full. */
+  readonly onTrouble?: (fault: Fault) => void;
+  /** Merges of segments have begun to fail. They are tried again. */
+  readonly onMergeFailed?: (detail: string) => void;
+  /** A segment that was given up has been put back, and now has this path (given-up-segments.ts). */
+  readonly onSetAside?: (file: string) => void;
+  /** See Journal.outdated. */
+  readonly onOutdated?: (detail: string) => void;
+}
+
+export interface CompactorParts extends CompactorEvents {
   readonly world: World;
   readonly segments: Segments;
   readonly files: FullFiles;
@@ -39,10 +52,6 @@ export interface CompactorParts {
   /** Bytes that are free on the disk. */
   readonly freeBytes: () => number;
   readonly onDamage: (log: ReplicaLog, range: DamagedRange) => void;
-  readonly onCatalogueFault: ((fault: Fault) => void) | undefined;
-  readonly onTrouble: ((fault: Fault) => void) | undefined;
-  readonly onSetAside: ((file: string) => void) | undefined;
-  readonly onOutdated: ((detail: string) => void) | undefined;
 }
 
 /** What one read of sealed data brings. */
@@ -66,6 +75,7 @@ export class Compactor {
   /** Something may have become due since it looked. */
   #woken = false;
   #merging: Promise<void> = Promise.resolve();
+  #hasLastMergeFailed = false;
   /** At the last look that found the disk full. */
   #lastFreeBytes = Infinity;
   /** A lone full file waits. */
@@ -407,11 +417,22 @@ export class Compactor {
     const { segments, freeBytes } = this.#parts;
     try {
       // An opening may have failed since this was queued: the next one would take a merge's file for a leftover.
-      while (this.#opened && (await segments.merge(freeBytes() / 2, () => this.#backgroundTurn())));
+      while (this.#opened) {
+        const merged = await segments.merge(freeBytes() / 2, () => this.#backgroundTurn());
+        if (merged === false) return;
+        this.#noteMerge(merged === true ? null : merged);
+      }
     } catch (error) {
-      // No room, or the node stops: it is asked for again when the next file is sealed.
+      // It is asked for again when the next file is sealed.
       if (!(error instanceof Fault)) throw error;
+      this.#noteMerge(error.message);
     }
+  }
+
+  #noteMerge(failure: string | null): void {
+    if (failure !== null && !this.#hasLastMergeFailed && !this.#closed)
+      this.#parts.onMergeFailed?.(failure);
+    this.#hasLastMergeFailed = failure !== null;
   }
 
   #follow(logs: readonly LogBytes[]): void {

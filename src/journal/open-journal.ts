@@ -31,7 +31,7 @@ import {
 } from "../quantities.ts";
 import { cacheLimit, sleep, type World } from "../world.ts";
 import { checkpointRows } from "./checkpoint.ts";
-import { Compactor } from "./compactor.ts";
+import { Compactor, type CompactorEvents } from "./compactor.ts";
 import { ballastName, type Disk } from "./disk.ts";
 import { damageRow } from "./control-rows.ts";
 import { encodeFrame } from "./frame.ts";
@@ -52,23 +52,15 @@ import { holdsData, Writer } from "./writer.ts";
 import { LogCleaner } from "./cleaning/log-cleaner.ts";
 import { LogCopies } from "./log-copies.ts";
 
-export interface OpenJournalOptions extends Partial<JournalSettings> {
+export interface OpenJournalOptions extends Partial<JournalSettings>, CompactorEvents {
   readonly world: World;
   readonly store: Store;
   /** Where batches live. */
   readonly slabs: SlabPool;
-  /** The catalogue was found damaged while the journal was open, and is being made again. */
-  readonly onCatalogueFault?: (fault: Fault) => void;
-  /** Sealing has begun to fail. It is tried again; writes are refused once the flat files are full. */
-  readonly onTrouble?: (fault: Fault) => void;
   /** A write has failed, and none is made until a restart. Told once. */
   readonly onFailed?: (fault: Fault) => void;
   /** Free space has fallen below its mark, and why clients are refused; null: it is above it again. */
   readonly onSpace?: (refusal: Fault | null) => void;
-  /** A segment that was given up has been put back, and now has this path (given-up-segments.ts). */
-  readonly onSetAside?: (file: string) => void;
-  /** See Journal.outdated. */
-  readonly onOutdated?: (detail: string) => void;
   /** See Journal.hasLostFlushes. Told before the first frame, behind which no opening finds that again; if it throws, that frame is
    *  not written. After storage_full it is told once more. */
   readonly onLostFlushes?: () => void;
@@ -118,8 +110,7 @@ class OpenJournal implements Journal {
   #closing: Promise<void> | null = null;
 
   constructor(options: OpenJournalOptions, recovered: Recovered) {
-    const { world, store, slabs } = options;
-    const { onCatalogueFault, onFailed, onOutdated, onSetAside, onTrouble } = options;
+    const { world, store, slabs, onFailed } = options;
     const { disk, segments } = store;
     const settings = journalSettings(options);
     const { table } = recovered;
@@ -168,8 +159,7 @@ class OpenJournal implements Journal {
     const busy = () => writer.queue.bytes > settings.flushBytesMax;
     const freeBytes = () => this.#space.freeBytes;
     const parts = { world, settings, table, wal, writer, reading, segments, space, files };
-    const told = { onDamage, onCatalogueFault, onOutdated, onSetAside, onTrouble };
-    const compactor = new Compactor({ ...parts, busy, freeBytes, ...told });
+    const compactor = new Compactor({ ...options, ...parts, busy, freeBytes, onDamage });
     this.#compactor = compactor;
     const seal = (log: ReplicaLog, index: number) => this.#seal(log, index);
     this.cleaner = new LogCleaner({ ...parts, compactor, seal });

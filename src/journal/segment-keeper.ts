@@ -19,7 +19,7 @@ import { SegmentDeaths } from "./segment-deaths.ts";
 import { isShared, jobOf, segmentName, writeSegments } from "./segment-job.ts";
 import type { Dead, LivingLog, LogBytes, SealJob, Sealed } from "./segments.ts";
 import type { SegmentDamage, SegmentsFound } from "./segments.ts";
-import type { LogName } from "./segments.ts";
+import type { LogName, Merged } from "./segments.ts";
 import { blockBytesOf, type Block, type Run } from "./block.ts";
 import {
   cleanPass,
@@ -203,8 +203,8 @@ export class SegmentKeeper {
     }
   }
 
-  /** Merges what is due, a few MB a step; false when nothing was. Writes at most `roomBytes`. */
-  *merge(roomBytes: number): Generator<void, boolean, undefined> {
+  /** Merges what is due, a few MB a step; writes at most `roomBytes`. */
+  *merge(roomBytes: number): Generator<void, Merged, undefined> {
     // Its files would be newer than the seal's, with parts of a state that those replace.
     if (this.#isSealing) return false;
     // A dead file that must stay (deadFiles()) would be due again after every merge.
@@ -227,10 +227,12 @@ export class SegmentKeeper {
       this.#enterOrRemove(heads, this.#merging);
       this.#drop(this.#dropped);
     } catch (error) {
-      const file = error instanceof Fault ? error.members["file"] : null;
+      if (!(error instanceof Fault)) throw error;
+      const { file } = error.members;
       if (typeof file !== "string") throw error;
       const looks = 2 * (this.#backoffs.get(file)?.looks ?? 1);
       this.#backoffs.set(file, { looks, untilLook: this.#looks + looks });
+      return error.message;
     } finally {
       this.#merging = [];
     }

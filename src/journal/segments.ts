@@ -98,10 +98,10 @@ export class SegmentStore {
   }
 
   /** Writes the segments that are due anew, as fewer: many of one age, or such that are mostly dead. One job a call, of
-   *  `roomBytes` at most; false when nothing was due. Same faults. */
-  async merge(roomBytes: number, turn: Turn): Promise<boolean> {
-    const merged = await this.#run<boolean>("merge", roomBytes, turn);
-    if (merged) await this.#removeDead();
+   *  `roomBytes` at most. Same faults. */
+  async merge(roomBytes: number, turn: Turn): Promise<Merged> {
+    const merged = await this.#run<Merged>("merge", roomBytes, turn);
+    if (merged !== false) await this.#removeDead();
     return merged;
   }
 
@@ -221,6 +221,9 @@ export class SegmentStore {
     if (this.#closed) throw new Fault("shutting_down", "Cannot use segments: closing");
   }
 }
+
+/** False: nothing was due. A text: why a file could not be read; the next merges pass it over for a while. */
+export type Merged = boolean | string;
 
 export interface SizedRun extends Run {
   readonly bytes: number;

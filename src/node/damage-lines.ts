@@ -37,6 +37,8 @@ export function tellJournalEvents(log: Log) {
         "Sealing has failed and is tried again. If that lasts, writes are refused",
         { detail },
       ),
+    onMergeFailed: (detail) =>
+      log.write("warn", "A merge of segments has failed and is tried again", { detail }),
     onFailed: (fault) =>
       log.write("error", "Storage has failed: nothing is written until a restart", { fault }),
     onSpace: (refusal) =>

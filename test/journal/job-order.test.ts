@@ -90,7 +90,7 @@ test("a merge is not tried for ever when the successor of a part cannot be read"
     if (file !== "0000000002-0") return open(file);
     throw new Unreadable("storage_failed", "the device answers EIO", { members: { file } });
   };
-  expect([merge(), merge()]).toEqual([true, false]);
+  expect([merge(), merge()]).toEqual([expect.stringContaining("EIO"), false]);
 });
 
 test("a keeper that was not opened overwrites no segment", () => {
@@ -144,7 +144,7 @@ test("a start with two full files finds what was sealed before it seals more", a
 function storeWithSlowMerges(world: VirtualWorld) {
   const disk = new SimulatedDisk({ random: () => world.random() });
   const [files, catalogue] = [new MemoryFiles(), catalogueOf(openSqlite(":memory:", "rw"))];
-  const faults = { deaths: 0, removals: 0 };
+  const faults = { deaths: 0, removals: 0, ofMerges: null as "open" | "create" | null };
   const openFlat = (name: string) => flatOn(disk, name);
   const keeper = (): Port<SegmentKeeper> => {
     const port = localPort(new SegmentKeeper({ files, catalogue, openFlat, filesPerMerge: 3 }));
@@ -152,7 +152,14 @@ function storeWithSlowMerges(world: VirtualWorld) {
     const call: typeof port.call = async (verb, ...args) => {
       if (faults.deaths > deaths || (verb === "deadFiles" && faults.removals-- > 0))
         throw new Fault("storage_failed", `Cannot call ${verb}: the test says so`);
-      const answer = await port.call(verb, ...args);
+      const failing = args[0] === "merge" ? faults.ofMerges : null;
+      const spy =
+        failing &&
+        spyOn(files, failing).mockImplementation((file: unknown) => {
+          const members = failing === "open" ? { file } : {};
+          throw new Unreadable("storage_failed", "the device answers EIO", { members });
+        });
+      const answer = await port.call(verb, ...args).finally(() => spy?.mockRestore());
       if (args[0] === "merge" && (answer as { done?: boolean }).done === false)
         await sleep(world, 4_000);
       return answer;
@@ -188,6 +195,33 @@ test("no merge begins before an opening that failed is repeated, which would del
   expect(known.map(({ name }) => name)).toEqual(store.files.list());
   expect(known.some(({ merges }) => merges > 0)).toBe(true);
 });
+
+test.each(["open", "create"] as const)(
+  "merges that cannot %s a segment are told once, and again after one has succeeded",
+  async (verb) => {
+    const world = new VirtualWorld(1);
+    const store = storeWithSlowMerges(world);
+    const told: string[] = [];
+    const onMergeFailed = (detail: string) => void told.push(detail);
+    const settings = { world, slabs: createSlabPool(), freeBytesMin: 0, fileBytesMax: 300_000 };
+    const journal = await world.until(openJournal({ ...settings, store, onMergeFailed }));
+    const replica = journal.createReplica({ logId: "a/0", incarnation: 1 });
+    let index = 0;
+    const sealFiles = async (count: number, failing: typeof verb | null) => {
+      store.faults.ofMerges = failing;
+      for (const end = index + count; index < end; await world.run(10_000)) {
+        const hardState = { term: term(1), vote: 1, commit: logIndex(++index) };
+        const entries = [oneEntry({ index, bytes: 400_000 })];
+        await world.until(journal.enqueue({ replica, entries, hardState }));
+      }
+    };
+    await sealFiles(5, verb);
+    expect(told).toEqual(["the device answers EIO"]);
+    await sealFiles(3, null);
+    await sealFiles(3, verb);
+    expect(told).toHaveLength(2);
+  },
+);
 
 test("a segment that could not be read is tried ever more rarely, and merged once it can be", () => {
   const { parts, keeper, merge } = withAbandonedPart();

@@ -418,8 +418,8 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "a merge begins while an opening is still to be repeated",
     file: "src/journal/compactor.ts",
-    find: "while (this.#opened && (await",
-    replace: "while (true && (await",
+    find: "while (this.#opened) {",
+    replace: "while (true) {",
     test: "test/journal/job-order.test.ts",
   },
   {
