@@ -142,6 +142,26 @@ test.concurrent("a preview shows records behind their transforms, and writes not
   expect((await ask("GET /v1/topics/seen")).status).toBe(404);
 });
 
+test.concurrent("settings below a name that no list has are warned of", async () => {
+  const listed = {
+    transforms: "wrap",
+    "transforms.wrap.type": "HoistField$Key",
+    "transforms.wrap.field": "id",
+    "topic.creation.groups": "big",
+    "topic.creation.big.include": "big.*",
+    "topic.creation.default.retention.ms": "-1",
+  };
+  const unlisted = {
+    "transforms.mask.type": "MaskField$Value",
+    "predicates.gone.type": "RecordIsTombstone",
+    "topic.creation.kept.retention.ms": "-1",
+  };
+  const config = { "connector.class": "datagen", topic: "t", ...listed, ...unlisted };
+  expect(JSON.parse((await ask("POST /v1/connectors/preview", { config })).text).warnings).toEqual([
+    `These settings have no effect: ${Object.keys(unlisted).join(", ")}`,
+  ]);
+});
+
 test.concurrent(
   "a preview shows decimals as the topic will have them, digit for digit",
   async () => {

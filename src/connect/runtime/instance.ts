@@ -5,7 +5,7 @@
 import { RivuletError } from "../../../edge/client/client.ts";
 import { innerOf } from "../../jobs/messages.ts";
 import type { Task, TaskContext } from "../../jobs/task.ts";
-import { parseConfig, type ConfigOf, type ConfigTable, type RawConfig } from "../config.ts";
+import { list, parseConfig, type ConfigOf, type ConfigTable, type RawConfig } from "../config.ts";
 import type { ConnectorSpec } from "../connector-spec.ts";
 import { pause, type Connector, type ConnectorContext } from "../plugin.ts";
 import { Pipeline } from "./pipeline.ts";
@@ -18,6 +18,9 @@ export interface Instance<Module = Connector> extends Revealed {
   /** Of the task; a session gives the connector a signal of its own. */
   readonly context: ConnectorContext<ConfigOf<ConfigTable>>;
 }
+
+const names = list({ doc: "" });
+const lists = { transforms: names, predicates: names, "topic.creation.groups": names };
 
 type Host = TaskContext & Pick<Task, "warn" | "report">;
 
@@ -86,8 +89,17 @@ export async function inSessions(task: Task, session: () => Promise<void>): Prom
   }
 }
 
+/** What stands below a converter, or below a name that its list has, is left to that one. */
 function unknownIn(raw: RawConfig, table: ConfigTable): string[] {
   const known = new Set(Object.entries(table).flatMap(([name, row]) => [name, ...row.aliases]));
-  const below = /^(transforms|predicates|topic\.creation|(key|value|header)\.converter)\./;
-  return Object.keys(raw).filter((name) => !known.has(name) && !below.test(name));
+  const { transforms, predicates, "topic.creation.groups": groups } = parseConfig(lists, raw);
+  const prefixes = [
+    ...["key", "value", "header"].map((side) => `${side}.converter.`),
+    ...transforms.map((name) => `transforms.${name}.`),
+    ...predicates.map((name) => `predicates.${name}.`),
+    ...["default", ...groups].map((name) => `topic.creation.${name}.`),
+  ];
+  return Object.keys(raw).filter(
+    (name) => !known.has(name) && !prefixes.some((prefix) => name.startsWith(prefix)),
+  );
 }
