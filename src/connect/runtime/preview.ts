@@ -12,6 +12,8 @@ import type { Instance } from "./instance.ts";
 import { Pipeline, wireOf } from "./pipeline.ts";
 
 const recordsMax = 10;
+/** A source that never waits, as datagen, lets no timer fire. */
+const droppedMax = 100_000;
 /** How long the first record is waited for, and each further one, ms. */
 const waitMs = { first: 10_000, further: 1_000 } as const;
 
@@ -20,10 +22,11 @@ export async function preview(instance: Instance, host: TaskContext): Promise<Pr
   const plain = await Pipeline.open(decimalFormats(instance), host);
   const over = new AbortController();
   const shown: PreviewRecord[] = [];
+  let dropped = 0;
   const late = Promise.withResolvers<void>();
   let timer = host.world.setTimer(waitMs.first, () => {
     const warning = `Waited ${waitMs.first / 1_000} s: the source has nothing to give, or does not answer at that address`;
-    if (module.type === "source") instance.context.warn("preview", warning);
+    if (module.type === "source" && dropped === 0) instance.context.warn("preview", warning);
     late.resolve();
   });
   const collect = async (): Promise<void> => {
@@ -33,7 +36,11 @@ export async function preview(instance: Instance, host: TaskContext): Promise<Pr
         : ofSink(instance, host);
     for await (const given of records) {
       const record = pipeline.transform(given);
-      if (record === null) continue;
+      if (record === null) {
+        dropped += 1;
+        if (dropped === droppedMax) return over.abort();
+        continue;
+      }
       const fault = module.type === "source" ? topicNameFault(record.topic) : null;
       if (fault !== null) throw new Error(`Cannot name a topic so: ${fault}`);
       if (shown.push(await show(plain, record)) === recordsMax) return over.abort();
@@ -42,6 +49,8 @@ export async function preview(instance: Instance, host: TaskContext): Promise<Pr
     }
   };
   await Promise.race([collect(), late.promise]).finally(() => over.abort());
+  if (shown.length === 0 && dropped > 0)
+    instance.context.warn("preview", `The transforms have dropped every record (${dropped})`);
   return shown;
 }
 
