@@ -151,15 +151,16 @@ function window(c: Cursor): WindowSyntax {
 /** `5 MINUTES`, in milliseconds. */
 export function duration(c: Cursor): number {
   const count = c.count();
-  const unit = unitAhead(c) ?? c.wanted("DAYS, HOURS, MINUTES, SECONDS or MILLISECONDS");
+  const unit = unitAhead(c);
   if (!Number.isSafeInteger(count * unitMs[unit])) c.refuse(`${count} ${unit} is too long`);
   c.next();
   return count * unitMs[unit];
 }
 
-function unitAhead(c: Cursor): TimeUnit | undefined {
+function unitAhead(c: Cursor): TimeUnit {
   const units = Object.keys(unitMs) as TimeUnit[];
-  return units.find((unit) => c.sees(unit) || c.sees(unit.slice(0, -1)));
+  const found = units.find((unit) => c.sees(unit) || c.sees(unit.slice(0, -1)));
+  return found ?? c.wanted("DAYS, HOURS, MINUTES, SECONDS or MILLISECONDS");
 }
 
 /** `a, b` or `(a, b)`. */
@@ -396,7 +397,7 @@ const takesUnit = /^(DATE|TIME|TIMESTAMP)(ADD|SUB)$/;
 function call(c: Cursor, name: string): Expression {
   if (c.take("* )")) return { kind: "call", name, args: [] };
   const distinct = c.take("DISTINCT");
-  const unit = takesUnit.test(name) && c.sees(",", 1) ? unitAhead(c) : undefined;
+  const unit = takesUnit.test(name) && c.seesName() && c.sees(",", 1) ? unitAhead(c) : undefined;
   const args = c.listUntil(")", () => lambda(c) ?? expression(c));
   if (unit !== undefined) args[0] = { kind: "unit", unit };
   return { kind: "call", name, args, ...(distinct && { distinct }) };

@@ -120,6 +120,10 @@ describe("a text that is no statement", () => {
   test.each(
     [
       ["SELECT a\n  b c FROM s", "Line 2, column 5: wanted a comma or FROM, found c"],
+      [
+        "SELECT DATEADD(MONTHS, 1, d) FROM s",
+        "Line 1, column 16: wanted DAYS, HOURS, MINUTES, SECONDS or MILLISECONDS, found MONTHS",
+      ],
       ["SELECT * FROM", "Line 1, column 14: wanted a stream or table, found the end"],
       ["CREATE STREAM s (end INT)", "found end, which is a reserved word"],
       ["SELECT 'a FROM s", "Line 1, column 8: this ' is never closed"],
