@@ -117,26 +117,25 @@ export class Services {
     const { isClosed } = this.addresses;
     const isUp = (node: number): boolean => cluster.reaches(node) && !isClosed(node);
     // Clients leave it out of their requests, and place keyless records elsewhere. A node in a minority cannot tell.
-    const isOffline = (partition: number, replicas: readonly number[]): boolean =>
-      replicas.filter(isUp).length < majorityOf(replicas.length) &&
+    // A replica that is still to be copied does not make up for one that is away.
+    const isOffline = ({ partition, replicas, whole }: PartitionLeadership): boolean =>
+      whole.filter(isUp).length < majorityOf(Math.max(replicas.length, whole.length)) &&
       !cluster.isInMinority() &&
       records.isOffline(topic, partition);
-    const likelyLeader = (partition: number, replicas: readonly number[]): number | null => {
-      const open = replicas.filter((one) => !isClosed(one));
-      return open.length === 0 || isOffline(partition, replicas)
-        ? null
-        : cluster.likelyLeader(open);
+    const likelyLeader = (one: PartitionLeadership): number | null => {
+      const open = one.replicas.filter((node) => !isClosed(node));
+      return open.length === 0 || isOffline(one) ? null : cluster.likelyLeader(open);
     };
-    return found.map(({ partition, leader, leaderEpoch, replicas, leaving, whole, readers }) => ({
-      partition,
+    return found.map((one) => ({
+      partition: one.partition,
       // A dead leader is not among the brokers, and Java's admin client would wait a minute for its address.
-      ...(leader !== null && isUp(leader)
-        ? { leader, leaderEpoch }
-        : { leader: likelyLeader(partition, replicas), leaderEpoch: -1 }),
-      replicas,
-      leaving,
-      readers: readers.filter(isUp),
-      inSyncReplicas: whole.filter(isUp),
+      ...(one.leader !== null && isUp(one.leader)
+        ? { leader: one.leader, leaderEpoch: one.leaderEpoch }
+        : { leader: likelyLeader(one), leaderEpoch: -1 }),
+      replicas: one.replicas,
+      leaving: one.leaving,
+      readers: one.readers.filter(isUp),
+      inSyncReplicas: one.whole.filter(isUp),
     }));
   }
 

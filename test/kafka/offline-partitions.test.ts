@@ -377,6 +377,33 @@ test("during a move the former replica is shown, and the new one is not in sync"
   });
 }, 30_000);
 
+test.each([
+  { from: [3], nodes: [2] },
+  { from: [3], nodes: [3, 1, 2] },
+  { from: [3, 2], nodes: [1, 2] },
+])("an offline partition stays without a leader during a move: %j", async ({ from, nodes }) => {
+  const { cluster, world, services } = await atFirstNode({ advertise: gateway });
+  const { broker } = services;
+  must(await cluster.until(broker.topics.delete("t")));
+  must(await cluster.until(broker.topics.create({ name: "u", replicas: [from] })));
+  must(await cluster.until(cluster.append(1, "u", ["a"])));
+  const leader = async () => {
+    // A node asks its peers behind its answer.
+    for (let asked = 0; asked < 15; asked += 1) {
+      services.leaders("u");
+      await world.run(1_000);
+    }
+    return services.leaders("u")[0].leader;
+  };
+  cluster.node(3).crash();
+  expect(await leader()).toBeNull();
+  await cluster.until(broker.cluster.reassign([{ topic: "u", partition: 0, nodes }]));
+  expect(services.leaders("u")).toMatchObject([{ replicas: nodes }]);
+  expect(await leader()).toBeNull();
+  await cluster.until(cluster.node(3).start());
+  expect(await leader()).toBeOneOf([...nodes]);
+});
+
 test("after a restart of all nodes, a client that names a topic comes to hear epochs", async () => {
   const ways = { advertise: { host: "one.example", port: 9092 } };
   const { cluster, world, services: before } = await atFirstNode(ways);
