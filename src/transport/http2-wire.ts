@@ -45,7 +45,7 @@ export class Http2Wire implements PeerClient {
   readonly #ends = new Set<(why: Fault) => void>();
   #ended: Fault | null = null;
   #reached = false;
-  /** What may still arrive, frames and all. Infinity once a lane is asked for: the callee has proven itself by then. */
+  /** What may still arrive, frames and all. Infinity once the callee has proven itself. */
   #bytesLeft = 0;
 
   constructor(target: WireTarget, world: World) {
@@ -122,12 +122,28 @@ export class Http2Wire implements PeerClient {
   }
 
   openLane(lane: Lane, headers: Headers, events: LaneEvents): Promise<LaneWire> {
+    // A lane is asked for only behind a hello.
+    this.#bytesLeft = Infinity;
     return this.#open(`lanes/${lane}`, headers, events);
   }
 
   /** As openLane(), of a lane that is open on another connection. */
-  openStripe(name: StripeName, headers: Headers, onEnd: LaneEvents["onEnd"]): Promise<LaneWire> {
-    return this.#open(`stripes/${name}`, headers, { onAck: () => undefined, onEnd });
+  async openStripe(
+    name: StripeName,
+    headers: Headers,
+    onEnd: LaneEvents["onEnd"],
+  ): Promise<LaneWire> {
+    this.#bytesLeft = 2 * limits.helloBytesMax;
+    const stripe = await this.#open(`stripes/${name}`, headers, { onAck: () => undefined, onEnd });
+    let written = 0;
+    return {
+      write: (bytes) => {
+        written += bytes.length;
+        // No lane sends so much unless the proven peer has acknowledged some of it.
+        if (written > 2 * limits.laneWindowBytesMax) this.#bytesLeft = Infinity;
+        stripe.write(bytes);
+      },
+    };
   }
 
   #open(route: string, headers: Headers, events: LaneEvents): Promise<LaneWire> {
@@ -143,7 +159,6 @@ export class Http2Wire implements PeerClient {
       };
       const stream = this.#request(`/peer/v1/${route}`, headers, over);
       if (stream === null) return;
-      this.#bytesLeft = Infinity;
       const acks = new AckReader((bytes) => {
         if (!isOver) events.onAck(bytes);
       });

@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { Http1Wire } from "../../src/transport/http1-wire.ts";
 import { Http2Wire } from "../../src/transport/http2-wire.ts";
+import type { WireAnswer } from "../../src/transport/peer-client.ts";
 import { systemWorld } from "../../src/world.ts";
 
 const settings = Buffer.from("000000040000000000", "hex");
@@ -13,12 +14,14 @@ const head = (stream: number, flags: number): Buffer =>
   Buffer.of(0, 0, 1, 1, flags, 0, 0, stream >> 8, stream & 0xff, 0x88);
 
 /** A question that has arrived, and the socket by which to answer it. */
-async function asked() {
+async function asked<T = WireAnswer>(
+  ask = (wire: Http2Wire) => wire.ask("/peer/v1/hello", {}, new Uint8Array(0)) as Promise<T>,
+) {
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
   const wire = new Http2Wire({ host: "127.0.0.1", port, tls: null }, systemWorld);
-  const answer = wire.ask("/peer/v1/hello", {}, new Uint8Array(0));
+  const answer = ask(wire);
   const [socket] = (await once(server, "connection")) as [Socket];
   await once(socket, "data");
   socket.on("error", () => undefined).write(settings);
@@ -30,6 +33,15 @@ test("ask() gives up on one who opens streams instead of answering", async () =>
   using call = await asked();
   call.socket.write(Buffer.concat(Array.from({ length: 20_000 }, (_, n) => head(2 * n + 2, 4))));
   expect(await call.answer.catch(String)).toContain("it sends more than it was asked for");
+});
+
+test("so does a stripe, whose connection has had no hello", async () => {
+  const ended = Promise.withResolvers<unknown>();
+  using call = await asked((wire) => wire.openStripe("append/0", {}, ended.resolve));
+  call.socket.write(head(1, 4));
+  (await call.answer).write(new Uint8Array(1_000_000));
+  call.socket.end(Buffer.concat(Array.from({ length: 20_000 }, (_, n) => head(2 * n + 2, 4))));
+  expect(String(await ended.promise)).toContain("it sends more than it was asked for");
 });
 
 test("ask() gives up on one who sends only interim answers", async () => {
