@@ -25,7 +25,7 @@ import {
   type WireTarget,
 } from "./peer-client.ts";
 import { readAsEvents, screenReads } from "./screened-reads.ts";
-import type { StripeName } from "./stripes.ts";
+import type { Stripe, StripeName } from "./stripes.ts";
 import type { Lane } from "./transport.ts";
 
 // Whoever listens at a peer's address can open a stream, which has an even id. Bun 1.4 makes one of a mere head and shows it
@@ -132,18 +132,10 @@ export class Http2Wire implements PeerClient {
     name: StripeName,
     headers: Headers,
     onEnd: LaneEvents["onEnd"],
-  ): Promise<LaneWire> {
+  ): Promise<Stripe> {
     this.#bytesLeft = 2 * limits.helloBytesMax;
     const stripe = await this.#open(`stripes/${name}`, headers, { onAck: () => undefined, onEnd });
-    let written = 0;
-    return {
-      write: (bytes) => {
-        written += bytes.length;
-        // No lane sends so much unless the proven peer has acknowledged some of it.
-        if (written > 2 * limits.laneWindowBytesMax) this.#bytesLeft = Infinity;
-        stripe.write(bytes);
-      },
-    };
+    return { write: (bytes) => stripe.write(bytes), trust: () => (this.#bytesLeft = Infinity) };
   }
 
   #open(route: string, headers: Headers, events: LaneEvents): Promise<LaneWire> {

@@ -19,7 +19,7 @@ import { LaneSender, stalledMsOf } from "./lane-sender.ts";
 import type { PeerAuth } from "./peer-auth.ts";
 import type { PeerLog } from "./peer-log.ts";
 import type { LaneWire, PeerClient, WireTarget } from "./peer-client.ts";
-import { StripedWire, stripesOf } from "./stripes.ts";
+import { type Stripe, StripedWire, stripesOf } from "./stripes.ts";
 import type { Lane } from "./transport.ts";
 
 export interface Timings {
@@ -251,7 +251,9 @@ export class PeerConnection {
         let sender: LaneSender | null = null;
         const laneWire: LaneWire = await wire.openLane(lane, handshake.headersFor(lane), {
           onAck: (bytes) => {
-            if (sender !== null && !sender.acked(bytes))
+            if (sender === null) return;
+            if (sender.acked(bytes)) striped.acked(bytes);
+            else
               this.#laneEnded(
                 wire,
                 new Fault("corrupt_message", `Lane ${lane}: no such acknowledgement`),
@@ -280,11 +282,7 @@ export class PeerConnection {
   }
 
   /** Null: the lane goes on without them. Once they are open, the end of one is the end of the connection. */
-  async #openStripes(
-    main: PeerClient,
-    handshake: Handshake,
-    lane: Lane,
-  ): Promise<LaneWire[] | null> {
+  async #openStripes(main: PeerClient, handshake: Handshake, lane: Lane): Promise<Stripe[] | null> {
     this.#unstriped.delete(lane);
     const names = stripesOf(lane);
     const wires = names.map(() => new Http2Wire(this.#target, this.#self.world));

@@ -15,6 +15,11 @@ import type { Lane } from "./transport.ts";
 /** In a path and in a proof: "append/2". */
 export type StripeName = `${Lane}/${number}`;
 
+export interface Stripe extends LaneWire {
+  /** Its connection has had no hello, and takes only so much from the other end until this is called. Idempotent. */
+  trust(): void;
+}
+
 const stripeCount = 4;
 const headerBytes = 12;
 /** A sender passes its window by a fragment at most. */
@@ -26,8 +31,10 @@ export function stripesOf(lane: Lane): StripeName[] {
 
 export class StripedWire implements LaneWire {
   /** Set once, when all are open. */
-  stripes: readonly LaneWire[] | null = null;
+  stripes: readonly Stripe[] | null = null;
   readonly #own: LaneWire;
+  /** The position of the first byte that each has carried. */
+  readonly #firsts = new Map<Stripe, number>();
   #position = 0;
 
   constructor(own: LaneWire) {
@@ -44,7 +51,14 @@ export class StripedWire implements LaneWire {
     putInt32(piece, 8, bytes.length);
     piece.set(bytes, headerBytes);
     // Small writes stay on one connection, where the next one shows TCP that a packet was lost.
-    stripes[Math.floor(position / chunkBytes) % stripes.length].write(piece);
+    const stripe = stripes[Math.floor(position / chunkBytes) % stripes.length];
+    if (!this.#firsts.has(stripe)) this.#firsts.set(stripe, position);
+    stripe.write(piece);
+  }
+
+  /** The proven peer has taken this many bytes of the lane: the stripes that brought them lead to it. */
+  acked(bytes: number): void {
+    for (const [stripe, first] of this.#firsts) if (bytes > first) stripe.trust();
   }
 }
 

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import * as fc from "fast-check";
 import { limits } from "../../src/limits.ts";
-import { ChunkPool } from "../../src/transport/chunk-pool.ts";
+import { chunkBytes, ChunkPool } from "../../src/transport/chunk-pool.ts";
 import { LaneSender, stalledMsOf } from "../../src/transport/lane-sender.ts";
 import { LaneWindow } from "../../src/transport/lane-window.ts";
 import { StripedBytes, StripedWire } from "../../src/transport/stripes.ts";
@@ -68,7 +68,7 @@ test("striped bytes are put in order, however they are cut and whichever stripe 
   const holds = fc.property(sizes, fc.integer({ min: 7, max: 90_000 }), (lengths, cut) => {
     const carried: Uint8Array[][] = [[], [], [], []];
     const wire = new StripedWire({ write: () => expect.unreachable() });
-    wire.stripes = carried.map((own) => ({ write: (bytes) => void own.push(bytes) }));
+    wire.stripes = carried.map((own) => ({ write: (bytes) => void own.push(bytes), trust() {} }));
     const written = lengths.map((length) => randomBytes(length));
     for (const bytes of written) wire.write(bytes);
     const striped = new StripedBytes();
@@ -83,6 +83,19 @@ test("striped bytes are put in order, however they are cut and whichever stripe 
     }
   });
   fc.assert(holds, { numRuns: 30 });
+});
+
+test("a stripe is trusted once the peer acknowledges a byte that it has carried", () => {
+  const trusted = new Set<number>();
+  const wire = new StripedWire({ write() {} });
+  wire.write(new Uint8Array(10));
+  wire.stripes = [0, 1, 2, 3].map((at) => ({ write() {}, trust: () => void trusted.add(at) }));
+  for (const length of [10, chunkBytes, 10]) wire.write(new Uint8Array(length));
+  const after = (bytes: number) => {
+    wire.acked(bytes);
+    return [...trusted];
+  };
+  expect([10, 11, chunkBytes + 20, chunkBytes + 30].map(after)).toEqual([[], [0], [0], [0, 1]]);
 });
 
 test("a piece beyond any window is refused before room is made for it", () => {

@@ -44,6 +44,17 @@ test("so does a stripe, whose connection has had no hello", async () => {
   expect(String(await ended.promise)).toContain("it sends more than it was asked for");
 });
 
+test("a trusted stripe takes a proxy's window update for each of many small writes", async () => {
+  const ended = Promise.withResolvers<unknown>();
+  using call = await asked((wire) => wire.openStripe("append/0", {}, ended.resolve));
+  call.socket.write(head(1, 4));
+  (await call.answer).trust();
+  const windowUpdate = Buffer.from("00000408000000000000000001", "hex");
+  const lastData = Buffer.from("000000000100000001", "hex");
+  call.socket.write(Buffer.concat([...Array<Buffer>(12_000).fill(windowUpdate), lastData]));
+  expect(String(await ended.promise)).toContain("stripes/append/0 ended");
+});
+
 test("ask() gives up on one who sends only interim answers", async () => {
   using call = await asked();
   // HEADERS with the status 103.
