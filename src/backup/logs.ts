@@ -64,13 +64,15 @@ async function ofSameTopic<T>(
 
 interface Wanted extends Pick<Question<"read">, "topic" | "partition" | "offset"> {
   readonly isolation: Isolation;
+  /** One batch always comes. */
+  readonly maxBytes?: number;
 }
 
 async function pageAt(asked: Asked, wanted: Wanted): Promise<Answer<"read">> {
   const { records = asked.broker.records, signal } = asked;
-  const { topic, partition, offset, isolation } = wanted;
-  const positions = [{ topic, partition, offset, maxBytes: pageBytes }];
-  const wait = { maxBytes: pageBytes, minBytes: 1, maxWaitMs: 1_000, signal };
+  const { topic, partition, offset, isolation, maxBytes = pageBytes } = wanted;
+  const positions = [{ topic, partition, offset, maxBytes }];
+  const wait = { maxBytes, minBytes: 1, maxWaitMs: 1_000, signal };
   const fetched = granted(await records.fetch({ positions, isolation, ...wait }));
   try {
     const [page] = fetched.partitions;
@@ -113,7 +115,8 @@ export async function sum(asked: Asked, question: Question<"sum">): Promise<Answ
   await restoring(asked, question);
   let found = 0;
   for (let offset = question.from; offset < question.end;) {
-    const page = await pageAt(asked, { ...question, offset, isolation: "committed" });
+    const maxBytes = offset + 1 === question.end ? 1 : pageBytes;
+    const page = await pageAt(asked, { ...question, offset, maxBytes, isolation: "committed" });
     offset = Math.max(offset, page.logStartOffset);
     for (const batch of splitBatches(page.batches)) {
       const baseOffset = baseOffsetAt(batch, 0);

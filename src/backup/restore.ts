@@ -39,7 +39,7 @@ export interface RestoreParts {
   readonly archive: Archive;
   /** Hears of each object that is restored and compared. */
   readonly onBytes: (bytes: number) => void;
-  /** Hears at once of each object that is given up: a run that goes on from this one does not meet it again. */
+  /** Hears at once of each object that is given up, by this run or an earlier one. */
   readonly onLoss: (words: string) => void;
 }
 
@@ -295,13 +295,21 @@ async function fill(
     all.findLastIndex(({ firstOffset }) => firstOffset < ends[partition]),
   );
   let from = all[first - 1]?.nextOffset ?? 0;
-  for (const object of all.slice(first)) {
+  for (const [at, object] of all.entries()) {
+    const offsets = `offsets ${Math.max(object.firstOffset, logStartOffset)} to ${object.nextOffset - 1} of ${topic.name}-${partition}`;
+    // Each object ends with a batch of records, so the sum of its last offset is 0 only in a hole.
+    const last = { ...target, from: object.nextOffset - 1, end: object.nextOffset };
+    if (last.end <= ends[partition] && (await cluster.ask("sum", last)).sum === 0) {
+      if (!wish.acceptsLoss) throw givenUpBefore(offsets);
+      onLoss(`Given up: ${offsets}. An earlier run found them damaged`);
+      continue;
+    }
+    if (at < first) continue;
     const placed = { ...object, topicId: saved.topicId, partition };
     const stored = await archive.batches(placed).catch(damageOf);
     if (stored instanceof Fault) {
       if (!wish.acceptsLoss || saved.name === schemasTopic) throw cannotRestore(saved, stored);
-      const offsets = `${Math.max(object.firstOffset, logStartOffset)} to ${object.nextOffset - 1}`;
-      onLoss(`Given up: offsets ${offsets} of ${topic.name}-${partition}. ${stored.message}`);
+      onLoss(`Given up: ${offsets}. ${stored.message}`);
       continue;
     }
     const batches = stored.filter((batch) => nextOffsetAt(batch, 0) > logStartOffset);
@@ -326,6 +334,11 @@ async function fill(
   }
   if (from < end)
     await cluster.ask("append", { ...target, from, batches: new Uint8Array(0), nextOffset: end });
+}
+
+function givenUpBefore(offsets: string): Fault {
+  const detail = `Cannot go on without --accept-loss: an earlier run has given up ${offsets}. If the backup is whole now, delete that topic, and run this again`;
+  return new Fault("precondition_failed", detail);
 }
 
 function cannotRestore({ name }: SavedTopic, damage: Fault): Fault {

@@ -8,6 +8,7 @@ import { backupSamples } from "../../src/backup/age.ts";
 import { Archive, storeAt } from "../../src/backup/archive.ts";
 import type { Cluster } from "../../src/backup/cluster-client.ts";
 import { encodeManifest, manifestKey, type Manifest } from "../../src/backup/manifest.ts";
+import { planRestore, restore } from "../../src/backup/restore.ts";
 import { prune, verify } from "../../src/backup/upkeep.ts";
 import { aclOf } from "../security/secure-node.ts";
 import { newFolder, patience, startSite, watched, type Folder } from "./site.ts";
@@ -178,6 +179,40 @@ test.each([[[0]], [[1]], [[3]], [[1, 2]], [[0, 1, 2, 3]]])(
     await a.broker.topics.delete(topic);
   },
 );
+
+test("a restore that goes on does not pass over what an earlier run has given up", async () => {
+  using folder = newFolder();
+  await a.create("lacking");
+  for (let i = 0; i < 3; i += 1) {
+    await a.write("lacking", [`${i}=${"v".repeat(1_000)}`]);
+    await a.backUp(folder, { topics: ["lacking"] });
+  }
+  const path = folder.objects()[1];
+  const whole = readFileSync(path);
+  rmSync(path);
+  const wish = {
+    topics: [],
+    as: null,
+    keepsIds: false,
+    jumps: false,
+    keepsRetention: false,
+    acceptsLoss: true,
+    withGroups: false,
+    withAccess: false,
+    withCredentials: false,
+  };
+  const plan = await planRestore(b.cluster, await folder.archive.manifest(3), wish);
+  const cluster = watched(b.cluster, (verb) => verb === "open" && Promise.reject(new Error()));
+  await restore({ cluster, archive: folder.archive, onBytes() {}, onLoss() {} }, plan).catch(
+    String,
+  );
+  writeFileSync(path, whole);
+
+  expect((await b.run(`restore ${folder.path}`)).err).toContain("has given up offsets 1 to 1");
+  const { code, err } = await b.run(`restore ${folder.path} --accept-loss`);
+  expect([code, err]).toEqual([0, expect.stringContaining("Given up: offsets 1 to 1")]);
+  await a.broker.topics.delete("lacking");
+});
 
 const row = (table: string, value: unknown) => ({ access: [{ table, key: "k", row: value }] });
 const topicWith = (of: Manifest, change: object) => ({ topics: [{ ...of.topics[0], ...change }] });
