@@ -57,6 +57,15 @@ test.each([
   },
 );
 
+test("a long session is told as no longer than a client's timer holds, and lasts to its end", async () => {
+  const { world, security, session, logIn } = open();
+  const lifetimeMs = 90 * 86_400_000;
+  const expiresAt = world.now() + lifetimeMs;
+  security.checkToken = () => ({ ...anonymous, principal: "User:ann", expiresAt });
+  expect(await logIn("ann")).toMatchObject({ lifetimeMs: 2 ** 31 - 1 });
+  expect(session.leftMs).toBe(lifetimeMs);
+});
+
 test("the refusal of a stranger names certificates too, since an unfit one counts as none", () => {
   expect(open().ask).toThrow("--client-ca");
 });

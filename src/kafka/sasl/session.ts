@@ -22,6 +22,8 @@ const failureDelayMs = 100;
 /** From the second login of a connection on. A faster one waits, where Kafka refuses it: in the last seconds of a token,
  *  kafkajs and franz-go log in before every request. */
 const loginIntervalMsMin = 100;
+/** 24.8 days. A longer timer of Node's fires at once, so @platformatic/kafka would log in again without end. */
+const toldLifetimeMsMax = 2 ** 31 - 1;
 
 /** "raw": after SaslHandshake 0 the messages come without Kafka's headers. */
 type Framing = "raw" | "wrapped";
@@ -29,7 +31,7 @@ type Framing = "raw" | "wrapped";
 interface Round {
   readonly ok: true;
   readonly reply: Uint8Array;
-  /** Of the session that begins with this round; 0: it has no end, or does not begin yet. */
+  /** The session that begins with this round lasts at least so long; 0: it has no end, or does not begin yet. */
   readonly lifetimeMs: number;
 }
 
@@ -193,7 +195,8 @@ export class Session {
     this.#mechanism = login.mechanism;
     this.#login = null;
     this.#become(credential);
-    return { ok: true, reply, lifetimeMs: lifetimeMs === Infinity ? 0 : lifetimeMs };
+    const toldMs = lifetimeMs === Infinity ? 0 : Math.min(lifetimeMs, toldLifetimeMsMax);
+    return { ok: true, reply, lifetimeMs: toldMs };
   }
 
   #refuseHandshake(name: string, framing: Framing): Refusal | null {
