@@ -35,10 +35,11 @@ export function compileAggregate(call: Call, scope: Scope): Aggregate {
     fail("invalid_statement", `${definition.name} is no aggregate function`);
   const { made: fold, args, result: type } = generator.application<Fold>(call, definition);
   const argsOf = generator.program.finish(args, "array") as (row: Row) => List;
+  const start = failing(() => fold.init());
   return {
     type,
     argumentTypes: args.map((arg) => arg.type),
-    init: () => fold.init(),
+    init: () => start(null),
     add: failing((state, row: Row) => fold.add(state, argsOf(row))),
     ...(fold.remove && { remove: failing((state, row: Row) => fold.remove!(state, argsOf(row))) }),
     merge: failing((one, other: Value) => fold.merge(one, other)),

@@ -4,6 +4,7 @@ import { packValue, unpackValue } from "../../src/dataflow/value-bytes.ts";
 import { compileAggregate, compileTableFunction, type Aggregate } from "../../src/sql/calls.ts";
 import { textOf } from "../../src/sql/cast.ts";
 import { builtIn } from "../../src/sql/functions/catalogue.ts";
+import { defineFunction } from "../../src/sql/functions/define.ts";
 import { parseExpression } from "../../src/sql/parser.ts";
 import type { Call } from "../../src/sql/syntax.ts";
 import type { Value } from "../../src/sql/types.ts";
@@ -160,4 +161,15 @@ test.each([
   const aggregate = aggregateOf(text);
   const state = folded(aggregate, [0, 0], aggregate.remove, folded(aggregate, [0, 1, 0]));
   expect(aggregate.result(state)).toEqual(after);
+});
+
+test.each([
+  ["whose init is no function", () => ({ init: 0 })],
+  ["that cannot be made", () => undefined],
+])("an aggregate of one's own %s fails as SQL does", (_, aggregate) => {
+  const own = { name: "OWN", args: ["INT"], returns: "INT", aggregate: aggregate as never };
+  const functions = builtIn.with(defineFunction(own));
+  const begin = () =>
+    compileAggregate(parseExpression("OWN(n)") as Call, { ...scope, functions }).init();
+  expect(begin).toThrow(expect.objectContaining({ code: "invalid_value" }));
 });

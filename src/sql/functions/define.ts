@@ -7,6 +7,7 @@
 // Values are as types.ts has them, but a STRUCT is an object and a MAP is a Map. A result is checked against its type, and
 // a Date is taken for a TIMESTAMP. A function must give the same for the same arguments: after a crash rows come again.
 
+import { messageOf } from "../../errors.ts";
 import { isJsonObject } from "../../registry/exact-json.ts";
 import { synchronous } from "../../synchronous.ts";
 import { exactOf, rounded } from "../decimal.ts";
@@ -86,7 +87,13 @@ function definitionOf<State>(user: UserFunction<State>): Definition {
   if ("aggregate" in user)
     return aggregate(name, description, {
       [signature]: {
-        make: (site) => foldOf(user.aggregate(...(site.constants as never[])), { site, signature }),
+        make(site) {
+          try {
+            return foldOf(user.aggregate(...(site.constants as never[])), { site, signature });
+          } catch (thrown) {
+            return fail("invalid_value", `Cannot make the aggregate ${name}: ${messageOf(thrown)}`);
+          }
+        },
       },
     });
   const make = ({ types, result }: Site) => {
