@@ -19,6 +19,7 @@ import { fenced } from "./group-requests.ts";
 import { idempotencyKeyField, spendKey } from "./idempotency-key.ts";
 import { forCaller } from "./leaving.ts";
 import { checkRecords, refuseMisfits } from "./placement.ts";
+import { unknownTopic } from "./positions.ts";
 import { countExpired } from "./receipts.ts";
 import { errorsMax } from "./record-json.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -186,7 +187,11 @@ async function refuseRecords(
   // Also after a refusal: the topics that were made before it stay.
   for (const topic of missing)
     call.charge("controller_mutation_rate", partitionCountOf({ services, topic }));
-  if ("ok" in views) return views;
+  if ("ok" in views) {
+    const unknown = records.find(({ topic }) => services.broker.topics.named(topic) === null);
+    if (views.code !== "unknown_topic_or_partition" || unknown === undefined) return views;
+    return { ...views, detail: unknownTopic(call, unknown.topic).detail };
+  }
   let [expired, encodedBytes] = [0, 0];
   const errors = [];
   for (const [topic, places] of Map.groupBy(records.keys(), (at) => records[at].topic)) {

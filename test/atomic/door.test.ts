@@ -232,6 +232,13 @@ test.each([
   },
 );
 
+test("a topic that may not be created is named with the request that makes it", async () => {
+  await commit({ records: [{ topic: "a", value: "x" }] });
+  const answer = await commit({ records: both("y"), createTopics: false });
+  expect(told(answer)).toBe("404 unknown_topic_or_partition none");
+  expect(answer.json["detail"]).toContain(`curl --json '{"name":"b"}'`);
+});
+
 test("lines take more than a JSON request and more than a batch, and are replayed", async () => {
   const records = Array.from({ length: 12_000 }, (_, n) => ({
     topic: "a",
