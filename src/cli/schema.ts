@@ -67,10 +67,14 @@ export async function checkSchema(call: Invocation): Promise<number> {
   const [subject, file] = call.positionals;
   const against = versionsPath(subject) + (schemaVersion === null ? "" : `/${schemaVersion}`);
   const client = new SchemaClient(call.options);
+  const ask = { method: "POST", body: await schemaBody(call, { file }) } as const;
+  const path = `/compatibility${against}?${normalize ? "normalize=true&" : ""}verbose=`;
   const verdict = await client.ask<{ is_compatible: boolean; messages: string[] }>(
-    `/compatibility${against}?verbose=true${normalize ? "&normalize=true" : ""}`,
-    { method: "POST", body: await schemaBody(call, { file }) },
+    `${path}true`,
+    ask,
   );
+  // A verbose check calls an invalid schema incompatible; a plain one refuses it for what it is.
+  if (!verdict.is_compatible && !call.options.json) await client.ask(`${path}false`, ask);
   // A mistyped subject passes every check.
   if ((await client.ask(versionsPath(subject), { accept: [404] })) === null)
     call.terminal.say(`${subject} has no version yet`);

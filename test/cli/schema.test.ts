@@ -30,6 +30,11 @@ test("a person registers, breaks compatibility, and reads why", async () => {
     code: 1,
     err: `rivulet: ${why}`,
   });
+  expect(await run("schema check users -", '{"type":"recrd"}')).toMatchObject({
+    code: 1,
+    out: "",
+    err: expect.stringMatching(/^rivulet: Invalid schema/),
+  });
   expect(await out("schema config users --compatibility forward")).toContain("=FORWARD");
   await out("schema register users -", breaking);
   expect((await out("schema diff users")).match(/^[+-] .*/gm)).toEqual([
