@@ -65,6 +65,7 @@ export function duration(ms: number): string {
 
 /** What the value of a topic's config means, where its name tells the unit: "7 d", "1.0 MB", "no limit"; else "". */
 export function configMeaning(name: string, value: string): string {
+  if (value === "-2" && name.startsWith("local.")) return `as ${name.slice("local.".length)}`;
   const format = name.endsWith(".ms") ? duration : name.endsWith(".bytes") ? bytes : null;
   if (format === null || !/^(?:-1|\d+)$/.test(value)) return "";
   return value === "-1" || value.length > 18 ? "no limit" : format(Number(value));

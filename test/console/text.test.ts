@@ -80,6 +80,7 @@ test("numbers and times as text", () => {
     "no limit",
     "",
   ]);
+  expect(configMeaning("local.retention.ms", "-2")).toBe("as retention.ms");
 });
 
 test("series end together, and rates are per second", () => {
