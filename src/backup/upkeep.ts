@@ -34,7 +34,7 @@ export async function findBackup(archive: Archive, time: number | null): Promise
     }
   }
   if (damage !== null) throw damage;
-  const detail = `No backup in ${archive.name} was taken by ${new Date(until).toISOString()}. See: rivulet backup list`;
+  const detail = `No backup in ${archive.name} was taken by ${new Date(until).toISOString()}. See: rivulet backup list LOCATION`;
   throw new Fault("resource_not_found", detail);
 }
 

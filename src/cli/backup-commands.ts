@@ -84,7 +84,8 @@ export const backupCommands: readonly Command[] = [
     summary: "Bring a backup back into a running cluster",
     about:
       "Restores the newest backup, each record at its offset, and reads everything back to compare it. It never overwrites a\n" +
-      `topic. If it is interrupted, run it again: it goes on where it was.\n${location}`,
+      `topic. If it is interrupted, run it again: it goes on where it was.\n` +
+      `A damaged or missing object stops it; --accept-loss leaves a hole there, and restores all else.\n${location}`,
     options: [
       "url",
       "configFile",

@@ -20,6 +20,9 @@ import { Failure, WrongUsage } from "./failure.ts";
 import { byteText } from "./format.ts";
 import { lineGroups } from "./lines.ts";
 
+const restoredBefore =
+  "Every topic was restored before, and stays as it is. For another copy of one: --topic TOPIC --as NAME";
+
 export async function restoreBackup(call: Invocation): Promise<number> {
   const [wish, until, archive] = [wishOf(call), untilOf(call), archiveOf(call)];
   await withCluster(call, async (cluster) => {
@@ -47,7 +50,7 @@ export async function restoreBackup(call: Invocation): Promise<number> {
     const notes = await restore({ cluster, archive, onBytes: meter.add, onLoss }, plan);
     const { words, bytes, ms } = meter.end();
     for (const note of notes) say(call, note);
-    const done = plan.topics.length > 0 ? words : "Every topic was restored before.";
+    const done = plan.topics.length > 0 ? words : restoredBefore;
     const lacks = lost.length > 0 ? ` Given up: ${plural(lost.length, "damaged object")}.` : "";
     await tell(call, { ...told, notes: [...told.notes, ...notes], lost, bytes, ms }, done + lacks);
     // Last, where a tired person looks.

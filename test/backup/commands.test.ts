@@ -92,7 +92,7 @@ test("topics, groups, schemas, ACLs, quotas and, on request, credentials come ba
   expect(b.security.tokens!.audience).toBe(a.cluster.clusterId);
 
   await b.write("orders", ["mine=1"]);
-  expect(await ran(b, restore)).toContain("Every topic was restored before");
+  expect(await ran(b, restore)).toMatch(/Every topic was restored before.*--as/);
   expect(await b.read("orders")).toEqual(["0 mine=1"]);
   expect((await a.run(`restore ${folder.path}`)).err).toContain(
     "never overwrites, and the cluster has _schemas, orders",
