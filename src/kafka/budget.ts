@@ -26,9 +26,8 @@ export function budgetOf(world: Pick<World, "defer" | "setTimer">, isOffender: (
 }
 
 export class Budget {
-  /** All steps so far. */
-  spent = 0;
   readonly #world: Pick<World, "defer">;
+  #spent = 0;
   #left = stepsPerTurn;
   #isInLine = false;
   /** In the order in which they came. */
@@ -43,6 +42,13 @@ export class Budget {
     return this.#waiting.length > 0 || this.#isInLine;
   }
 
+  /** The steps since the last call. */
+  takeSpent(): number {
+    const steps = this.#spent;
+    this.#spent = 0;
+    return steps;
+  }
+
   /** Work waits for its turn in another line. One at a time. */
   inLine<T>(turn: Promise<T>): Promise<T> {
     this.#isInLine = true;
@@ -52,7 +58,7 @@ export class Budget {
   /** Settles when so much may be done; undefined: at once. More than `stepsPerTurn` gets a turn of its own. */
   spend(wanted: number): Promise<void> | undefined {
     const steps = Math.min(wanted, stepsPerTurn);
-    this.spent += steps;
+    this.#spent += steps;
     if (this.#waiting.length === 0 && steps <= this.#left) return void (this.#left -= steps);
     if (this.#waiting.length === 0) this.#world.defer(() => this.#refill());
     return new Promise((go) => void this.#waiting.push({ steps, go }));
@@ -63,7 +69,7 @@ export class Budget {
     if (this.#waiting.length > 0 || items.length >= this.#left)
       return this.#mapInTurns(items, convert);
     this.#left -= items.length + 1;
-    this.spent += items.length + 1;
+    this.#spent += items.length + 1;
     return items.map(convert);
   }
 

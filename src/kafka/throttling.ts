@@ -38,10 +38,10 @@ export function meter(call: Call, bytes: number): (() => number) | null {
   const client = clientOf(call);
   const rate = uses[call.api.name]?.rate ?? null;
   if (rate === "producer_byte_rate") quotas.charge(client, rate, bytes);
-  const { spent } = call.budget;
+  call.budget.takeSpent();
   return () => {
-    // The writes of a connection are under way together, and would pay for each other's steps.
-    const steps = rate === "producer_byte_rate" ? 0 : call.budget.spent - spent;
+    // Of commits that began together, the first pays the steps of all. Writes overlap at will, and pay for their bytes alone.
+    const steps = rate === "producer_byte_rate" ? 0 : call.budget.takeSpent();
     quotas.chargeRequest(client, { bytes, steps });
     return quotas.waitMs(client, rate);
   };

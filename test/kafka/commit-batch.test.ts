@@ -4,13 +4,16 @@ import { afterAll, afterEach, expect, spyOn, test } from "bun:test";
 import fc from "fast-check";
 import type { RequestOf } from "../../src/broker/groups.ts";
 import { codes } from "../../src/errors.ts";
+import { theNode } from "../../src/security/principals.ts";
+import { alterQuota } from "../../src/security/quota-table.ts";
 import { startCluster } from "../../src/testing/index.ts";
 import { must } from "../broker/harness.ts";
 import { answerOf, apiNamed, requestBytes, WireClient, type Asked } from "./wire-client.ts";
 
 const cluster = await startCluster({ nodes: 1 });
 afterAll(() => cluster[Symbol.asyncDispose]());
-const { groups, topics } = cluster.node(1).running!.broker;
+const { broker, security } = cluster.node(1).running!;
+const { groups, topics } = broker;
 for (const name of ["a", "b"]) await cluster.createTopic(name, { partitions: 2 });
 const asks = spyOn(groups, "ask");
 afterEach(() => void asks.mockClear());
@@ -122,4 +125,15 @@ test("answers and offsets are those of commits that are made one by one", async 
     ),
     { numRuns: 40 },
   );
+});
+
+test("a quota charges them no more than commits that are made one by one", async () => {
+  must(await alterQuota(security, theNode, { user: null, rates: { request_percentage: 1e6 } }));
+  using charges = spyOn(security.quotas, "chargeRequest");
+  const steps = () => charges.mock.calls.splice(0).reduce((sum, [, work]) => sum + work.steps, 0);
+  const requests = Array.from({ length: 50 }, (_, n) => commit(n, [["a", 0]]));
+  for (const one of requests) await sendAhead([one]);
+  const inTurn = steps();
+  await sendAhead(requests);
+  expect(steps()).toBeLessThan(2 * inTurn);
 });
