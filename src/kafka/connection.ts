@@ -265,6 +265,12 @@ export class Connection implements ListedConnection {
     this.#flush();
   }
 
+  /** Reads on meanwhile: else the first of the next commits would begin alone, as it is read, and take a flush of its own. */
+  #goOn(): void {
+    this.#next();
+    this.#pace();
+  }
+
   /** Begins what may begin. */
   #next(): void {
     for (let begun: Frame | null = null; ;) {
@@ -325,8 +331,7 @@ export class Connection implements ListedConnection {
     this.#muted = null;
     for (const one of this.#inbox.waiting) one.wasMuted = true;
     this.#silentAt = Math.max(this.#silentAt, this.#parts.now() + stalledMs);
-    this.#next();
-    this.#pace();
+    this.#goOn();
   }
 
   #owedMs(frame: Frame): number {
@@ -410,7 +415,7 @@ export class Connection implements ListedConnection {
     this.#send();
     // Requests that were sent ahead take turns with other connections. A write does not wait: with acks=0 its client may
     // close the connection at any moment.
-    if (this.#inbox.waiting.at(0)?.isWrite === false) this.#inTurn(() => this.#next());
+    if (this.#inbox.waiting.at(0)?.isWrite === false) this.#inTurn(() => this.#goOn());
     else this.#next();
     this.#pace();
     const isDone = this.#isEnding || (this.#endedBy === "client" && !this.#inbox.hasMore);

@@ -1,6 +1,7 @@
 // Commits that are sent ahead, as by a consumer that commits asynchronously.
 
 import { afterAll, afterEach, expect, spyOn, test } from "bun:test";
+import { setImmediate } from "node:timers/promises";
 import fc from "fast-check";
 import type { RequestOf } from "../../src/broker/groups.ts";
 import { codes } from "../../src/errors.ts";
@@ -15,8 +16,9 @@ afterAll(() => cluster[Symbol.asyncDispose]());
 const { broker, security } = cluster.node(1).running!;
 const { groups, topics } = broker;
 for (const name of ["a", "b"]) await cluster.createTopic(name, { partitions: 2 });
+const ask = groups.ask.bind(groups);
 const asks = spyOn(groups, "ask");
-afterEach(() => void asks.mockClear());
+afterEach(() => void asks.mockClear().mockImplementation(ask));
 
 type Place = readonly [topic: string, partition: number, metadata?: string];
 
@@ -74,6 +76,17 @@ test.each(versions)("in version %d a hundred share a few flushes", async (versio
   expect(await sendAhead(requests)).toEqual(requests.map(() => [0]));
   expect(sentCommits().length).toBeLessThan(20);
   expect(await stored(groupId)).toEqual(["a-0 98", "a-1 99"]);
+});
+
+test("in a long line none takes a flush alone", async () => {
+  asks.mockImplementation(async (request, how) => {
+    // However quick the disk is, it takes longer than reading the next ones.
+    for (let turn = 0; turn < 20; turn += 1) await setImmediate();
+    return await ask(request, how);
+  });
+  await sendAhead(Array.from({ length: 300 }, (_, n) => commit(n, [["a", n % 2]])));
+  const between = sentCommits().slice(1, -1);
+  expect(between.map((one) => one.topics.length)).not.toContain(1);
 });
 
 test("of those that name the same partitions only the last is stored", async () => {
