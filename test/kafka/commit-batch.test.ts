@@ -2,7 +2,7 @@
 
 import { afterAll, afterEach, expect, spyOn, test } from "bun:test";
 import { setImmediate } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { RequestOf } from "../../src/broker/groups.ts";
 import { codes } from "../../src/errors.ts";
 import { theNode } from "../../src/security/principals.ts";
@@ -22,7 +22,7 @@ afterEach(() => void asks.mockClear().mockImplementation(ask));
 
 type Place = readonly [topic: string, partition: number, metadata?: string];
 
-function commit(offset: number, places: readonly Place[], { version = 9, ...who } = {} as Who) {
+function commit(offset: number, places: readonly Place[], { version = 9, ...who }: Who = {}) {
   const named = places.map(([name, partitionIndex, committedMetadata = ""]) => ({
     name,
     topicId: topics.named(name)?.topicId,
