@@ -423,7 +423,10 @@ export class Connection implements ListedConnection {
   }
 
   #send(): void {
-    this.#unsent.send(this.#wire);
+    const wire = this.#wire;
+    // Bun may tell no close of a paused socket that was reset. One that is read may still bring writes with acks=0.
+    if (!this.#unsent.send(wire) && this.#slots.length === 0)
+      this.#parts.setTimer(lingerMs, () => wire.terminate());
     const left = this.#unsent.bytes;
     if (left > 0) return this.#parts.unsent.take(this, left);
     this.#parts.unsent.leave(this);

@@ -37,14 +37,16 @@ export class Outbox {
     }
   }
 
-  /** As much as the socket takes. */
-  send(wire: Pick<Wire, "write">): void {
+  /** As much as the socket takes. false: it is closed. */
+  send(wire: Pick<Wire, "write">): boolean {
     while (this.#parts.length > 0) {
       const next = this.#next();
-      const taken = Math.max(0, wire.write(next));
+      const taken = wire.write(next);
+      if (taken < 0) return false;
       this.#remove(taken);
-      if (taken < next.length) return;
+      if (taken < next.length) break;
     }
+    return true;
   }
 
   clear(): void {

@@ -92,9 +92,12 @@ export function openBarePort(
   const [paused, dropped] = [new Set<number>(), new Set<number>()];
   /** Their sockets take nothing. */
   const clogged = new Set<Connection>();
+  /** Their sockets are reset, and tell no close. */
+  const reset = new Set<Connection>();
   return {
     world,
     clogged,
+    reset,
     clock,
     paused,
     dropped,
@@ -113,6 +116,7 @@ export function openBarePort(
         secured: undefined,
         write(sent) {
           if (clogged.has(connection)) return 0;
+          if (reset.has(connection)) return -1;
           answers.push({ address, frame: Buffer.from(sent).subarray(4) });
           return sent.length;
         },

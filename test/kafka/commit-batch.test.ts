@@ -9,6 +9,7 @@ import { theNode } from "../../src/security/principals.ts";
 import { alterQuota } from "../../src/security/quota-table.ts";
 import { startCluster } from "../../src/testing/index.ts";
 import { must } from "../broker/harness.ts";
+import { met, openBarePort } from "./bare-port.ts";
 import { answerOf, apiNamed, requestBytes, WireClient, type Asked } from "./wire-client.ts";
 
 const cluster = await startCluster({ nodes: 1 });
@@ -107,6 +108,16 @@ test.each<[number, Who]>([
 ])("in version %d one with %j goes alone", async (version, other) => {
   await sendAhead([{}, {}, other, {}].map((who, n) => commit(n, [["a", 0]], { version, ...who })));
   expect(sentCommits()).toHaveLength(4);
+});
+
+test("a connection ends whose socket is reset while it is not read", async () => {
+  using port = openBarePort(broker);
+  const line = Array.from({ length: 200 }, (_, n) => requestBytes(commit(n, [["a", 0]])));
+  const connection = port.call("gone", Buffer.concat(line));
+  port.reset.add(connection);
+  await met("the first answer", () => connection.answers > 0);
+  for (const { fn } of port.timers.splice(0)) fn();
+  expect([...port.dropped]).toEqual([0]);
 });
 
 test("a refusal is heard by all", async () => {
