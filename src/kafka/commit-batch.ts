@@ -7,74 +7,51 @@
 
 import { assert } from "../assert.ts";
 import type { AnswerOf, RequestOf } from "../broker/groups.ts";
+import { refuse } from "../errors.ts";
 import type { Call } from "./api.ts";
 
 type Commit = RequestOf<"commitOffsets">;
 type Answer = AnswerOf<"commitOffsets">;
-type Topics = Commit["topics"];
+
+/** Of its requests. They have fewer than 1,000 offsets, and so take one flush (groups/portions.ts): what took longer could outlast
+ *  its client, and undo what that has committed on a new connection. */
+export const batchBytesMax = 12 * 1_024;
+
+interface Batch {
+  readonly commits: Commit[];
+  readonly answer: Promise<Answer>;
+}
 
 /** By connection: the batch that still takes commits. */
-const open = new WeakMap<Call["connection"], CommitBatch>();
+const open = new WeakMap<Call["connection"], Batch>();
+const givenUp = refuse("not_coordinator", "The connection is ending");
 
 /** Sends it with the commits that its connection has begun beside it. */
-export function commitInBatch(commit: Commit, call: Call): Promise<Answer> {
-  const answer = (open.get(call.connection) ?? new CommitBatch(commit, call)).add(commit);
+export async function commitInBatch(commit: Commit, call: Call): Promise<Answer> {
+  const { commits, answer } = open.get(call.connection) ?? begin(call);
+  const from = commits.reduce((sum, { topics }) => sum + topics.length, 0);
+  commits.push(commit);
   call.handedOver();
-  return answer;
+  const told = await answer;
+  return told.ok
+    ? { ok: true, topics: told.topics.slice(from, from + commit.topics.length) }
+    : told;
 }
 
-class CommitBatch {
-  readonly #first: Commit;
-  /** Of each commit that is sent. */
-  readonly #parts: Topics[] = [];
-  /** In the parts before the last. */
-  #topicsBefore = 0;
-  readonly #answer: Promise<Answer>;
-
-  constructor(first: Commit, call: Call) {
-    open.set(call.connection, this);
-    this.#first = first;
-    this.#answer = this.#send(call);
-  }
-
-  async #send({ connection, services }: Call): Promise<Answer> {
-    await connection.handedOver;
-    open.delete(connection);
-    return await services.groups.ask({ ...this.#first, topics: this.#parts.flat() });
-  }
-
-  async add({ groupId, memberId, topics }: Commit): Promise<Answer> {
-    const isOwn = groupId === this.#first.groupId && memberId === this.#first.memberId;
-    assert(isOwn, "Commits that begin together must have one sender");
-    const last = this.#parts.at(-1) ?? [];
-    // Most consumers name all their partitions each time.
-    if (replaces(topics, last)) this.#parts.pop();
-    else this.#topicsBefore += last.length;
-    this.#parts.push(topics);
-    const from = this.#topicsBefore;
-    const answer = await this.#answer;
-    return answer.ok
-      ? { ok: true, topics: answer.topics.slice(from, from + topics.length) }
-      : answer;
-  }
+function begin(call: Call): Batch {
+  const commits: Commit[] = [];
+  const batch = { commits, answer: send(commits, call) };
+  open.set(call.connection, batch);
+  return batch;
 }
 
-/** They differ in offsets and epochs alone, so each partition has one outcome for both. */
-function replaces(later: Topics, earlier: Topics): boolean {
-  return (
-    later.length === earlier.length &&
-    later.every(({ topic, topicId, partitions }, at) => {
-      const before = earlier[at];
-      return (
-        topic === before.topic &&
-        topicId === before.topicId &&
-        partitions.length === before.partitions.length &&
-        partitions.every(
-          ({ partition, metadata }, i) =>
-            partition === before.partitions[i].partition &&
-            metadata === before.partitions[i].metadata,
-        )
-      );
-    })
-  );
+async function send(commits: readonly Commit[], { connection, services, signal }: Call) {
+  await connection.handedOver;
+  open.delete(connection);
+  // A client may send its last commit and go. But those that have waited for each other come late.
+  if (commits.length > 1 && signal.aborted) return givenUp;
+  const [first] = commits;
+  const isOwn = (one: Commit) => one.groupId === first.groupId && one.memberId === first.memberId;
+  assert(commits.every(isOwn), "Commits that begin together must have one sender");
+  return await services.groups.ask({ ...first, topics: commits.flatMap(({ topics }) => topics) });
 }

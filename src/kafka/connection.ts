@@ -19,6 +19,7 @@ import { costs } from "../sockets/turn-costs.ts";
 import type { Asker } from "../sockets/under-way.ts";
 import type { TurnBudget } from "../turn-budget.ts";
 import { budgetOf } from "./budget.ts";
+import { batchBytesMax } from "./commit-batch.ts";
 import type { ConnectionParts } from "./connection-parts.ts";
 import {
   answerRaw,
@@ -298,7 +299,9 @@ export class Connection implements ListedConnection {
   #mayFollow(frame: Frame, begun: Frame | null): boolean {
     const isAlike = frame.isWrite
       ? this.#onlyWrites
-      : begun !== null && isSameCommitter(begun.slice.bytes, frame.slice.bytes);
+      : begun !== null &&
+        this.sentBytes + frame.filled <= batchBytesMax &&
+        isSameCommitter(begun.slice.bytes, frame.slice.bytes);
     return isAlike && this.#parts.underWay.hasAmpleRoom(this.#askerOf(frame));
   }
 

@@ -5,6 +5,9 @@ import { setImmediate } from "node:timers/promises";
 import * as fc from "fast-check";
 import type { RequestOf } from "../../src/broker/groups.ts";
 import { codes } from "../../src/errors.ts";
+import type { Call } from "../../src/kafka/api.ts";
+import { commitInBatch } from "../../src/kafka/commit-batch.ts";
+import { Groups } from "../../src/kafka/records.ts";
 import { theNode } from "../../src/security/principals.ts";
 import { alterQuota } from "../../src/security/quota-table.ts";
 import { startCluster } from "../../src/testing/index.ts";
@@ -90,11 +93,16 @@ test("in a long line none takes a flush alone", async () => {
   expect(between.map((one) => one.topics.length)).not.toContain(1);
 });
 
-test("of those that name the same partitions only the last is stored", async () => {
-  const places = [0, 1].map((partition): Place => ["a", partition]);
-  await sendAhead(Array.from({ length: 20 }, (_, n) => commit(n, places, { groupId: "same" })));
-  expect(new Set(sentCommits().map((one) => one.topics.length))).toEqual(new Set([2]));
-  expect(await stored("same")).toEqual(["a-0 19", "a-1 19"]);
+test("a batch of wide commits has no more offsets than take one flush", async () => {
+  const partitions = Array.from({ length: 100 }, () => ({
+    partitionIndex: 0,
+    committedOffset: 1,
+    committedMetadata: "",
+  }));
+  const who = { version: 2, groupId: "wide", topics: [{ name: "a", partitions }] };
+  await sendAhead(Array.from({ length: 20 }, (_, n) => commit(n, [], who)));
+  const most = Math.max(...sentCommits().map((one) => 100 * one.topics.length));
+  expect(most).toBeWithin(200, 1_000);
 });
 
 test.each<[number, Who]>([
@@ -124,6 +132,26 @@ test("a refusal is heard by all", async () => {
   const who = { groupId: "nobody's", generationIdOrMemberEpoch: 3 };
   const heard = await sendAhead([0, 1, 2].map((n) => commit(n, [["a", n % 2]], who)));
   expect(heard.flat()).toEqual([0, 1, 2].map(() => codes.group_id_not_found.kafka));
+});
+
+// Its client goes on by another connection, and what lands later would take the offsets back.
+test.each([
+  ["none of a batch", 3, []],
+  ["a lone commit", 1, ["a-0 0"]],
+])("once the client has left, %s is stored", async (groupId, commits, wanted) => {
+  const signal = AbortSignal.abort();
+  const services = { groups: new Groups(broker, "here") };
+  const call = { connection: {}, services, signal, handedOver: () => undefined } as unknown as Call;
+  const who = { groupId, memberId: "", generation: -1, instanceId: null, knowsEpochs: true };
+  const answers = Array.from({ length: commits }, (_, offset) => {
+    const committed = { partition: 0, offset, leaderEpoch: -1, metadata: "" };
+    const partitions = [committed];
+    const named = [{ topic: "a", topicId: topics.named("a")!.topicId, partitions }];
+    return commitInBatch({ kind: "commitOffsets", ...who, topics: named }, call);
+  });
+  const told = await Promise.all(answers);
+  expect(await stored(groupId)).toEqual(wanted);
+  for (const { ok } of told) expect(ok).toBe(commits === 1);
 });
 
 test("answers and offsets are those of commits that are made one by one", async () => {
