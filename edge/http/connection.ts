@@ -223,6 +223,11 @@ export class Connection implements Member {
     this.counted();
   }
 
+  /** Bun may tell no close of a paused socket that was reset. Not at once: whoever writes is in the midst of an answer. */
+  broken(): void {
+    this.#parts.defer(() => this.#wire.terminate());
+  }
+
   /** The socket takes bytes again. */
   drain(): void {
     this.#outbox.drain();

@@ -17,6 +17,8 @@ const copies = new WeakSet<ArrayBufferLike>();
 interface Owner {
   /** `unsentBytes` has grown. */
   stalled(): void;
+  /** The socket will never take anything again. */
+  broken(): void;
 }
 
 export class Outbox {
@@ -34,11 +36,12 @@ export class Outbox {
   /** `bytes`: its length as UTF-8, where that is known. Bytes are borrowed until they are sent. */
   write(data: string | Uint8Array, bytes = Buffer.byteLength(data)): void {
     if (this.#isClosed) return;
-    const taken = this.unsentBytes > 0 ? 0 : Math.max(0, this.#wire.write(data));
+    const taken = this.unsentBytes > 0 ? 0 : this.#wire.write(data);
     if (taken === bytes) return;
+    if (taken < 0) this.#owner.broken();
     const all = typeof data === "string" ? Buffer.from(data) : data;
     // A copy of little is better than all that it was part of.
-    const view = all.subarray(taken);
+    const view = all.subarray(Math.max(0, taken));
     const left = taken > all.length / 2 ? new Uint8Array(view) : view;
     if (left !== view) copies.add(left.buffer);
     this.#unsent.push(left);

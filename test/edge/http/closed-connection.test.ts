@@ -357,3 +357,22 @@ test.each(["unsent", "streamed"])(
     expect(end).toHaveBeenCalledTimes(1);
   },
 );
+
+test.each([
+  ["an answer", "a"],
+  ["a tail", () => ({ drained: ignore, left: ignore })],
+])("a connection ends whose socket was reset before %s, and tells no close", (_, body) => {
+  const turns: (() => void)[] = [];
+  const parts = partsWith({
+    answer: () => ({ status: 200, headers: {}, body }),
+    ...budgets(Infinity),
+    defer: (work: () => void) => void turns.push(work),
+    date: { text: "" },
+    isStopping: () => false,
+  });
+  const wire = { remoteAddress: "a", write: () => -1, terminate: ignore } as unknown as Wire;
+  using terminate = spyOn(wire, "terminate");
+  new Connection(parts, wire).data(Buffer.from("GET / HTTP/1.1\r\nHost: h\r\n\r\n"));
+  for (const turn of turns) turn();
+  expect(terminate).toHaveBeenCalledTimes(1);
+});

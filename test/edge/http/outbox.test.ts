@@ -4,12 +4,14 @@ import { expect, test } from "bun:test";
 import { Outbox } from "../../../edge/http/outbox.ts";
 import type { Wire } from "../../../src/sockets/listen.ts";
 
+const owner = { stalled: () => undefined, broken: () => undefined };
+
 test.each([10, 100_000])("a shared chunk of %d bytes is framed once, and is one write", (size) => {
   const written: Uint8Array[] = [];
   const wire = { write: (bytes: Uint8Array) => (written.push(bytes), bytes.length) } as Wire;
   const events = [new Uint8Array(size), new Uint8Array(size)];
   for (let reader = 0; reader < 3; reader++) {
-    const outbox = new Outbox(wire, { stalled: () => undefined });
+    const outbox = new Outbox(wire, owner);
     for (const event of events) outbox.writeSharedChunk(event);
   }
   expect([written.length, new Set(written).size]).toEqual([6, 2]);
@@ -23,7 +25,7 @@ test.each(["drain", "close"] as const)(
     const wire = {
       write: (bytes: Uint8Array) => (written.push(bytes), Math.min(bytes.length, room.shift()!)),
     } as Wire;
-    const outbox = new Outbox(wire, { stalled: () => undefined });
+    const outbox = new Outbox(wire, owner);
     outbox.write(new Uint8Array(400_000));
     outbox.drain();
     expect(written.map(({ length }) => length)).toEqual([400_000, 100_000]);
@@ -36,7 +38,10 @@ test("a head that echoes more than ASCII is counted in bytes: nothing of it is k
   for (let room = 0; room <= 6; room++) {
     let stalls = 0;
     const outboxOf = () =>
-      new Outbox({ write: () => room } as unknown as Wire, { stalled: () => void stalls++ });
+      new Outbox({ write: () => room } as unknown as Wire, {
+        ...owner,
+        stalled: () => void stalls++,
+      });
     const [bare, whole] = [outboxOf(), outboxOf()];
     bare.write("äää");
     whole.writeAnswer("ää", "no", 2);
