@@ -299,7 +299,8 @@ async function fill(
     const offsets = `offsets ${Math.max(object.firstOffset, logStartOffset)} to ${object.nextOffset - 1} of ${topic.name}-${partition}`;
     // Each object ends with a batch of records, so the sum of its last offset is 0 only in a hole.
     const last = { ...target, from: object.nextOffset - 1, end: object.nextOffset };
-    if (last.end <= ends[partition] && (await cluster.ask("sum", last)).sum === 0) {
+    const isPassed = last.end <= ends[partition];
+    if (isPassed && (await cluster.ask("sum", last)).sum === 0) {
       if (!wish.acceptsLoss) throw givenUpBefore(offsets);
       onLoss(`Given up: ${offsets}. An earlier run found them damaged`);
       continue;
@@ -309,7 +310,7 @@ async function fill(
     const stored = await archive.batches(placed).catch(damageOf);
     if (stored instanceof Fault) {
       if (!wish.acceptsLoss || saved.name === schemasTopic) throw cannotRestore(saved, stored);
-      onLoss(`Given up: ${offsets}. ${stored.message}`);
+      if (!isPassed) onLoss(`Given up: ${offsets}. ${stored.message}`);
       continue;
     }
     const batches = stored.filter((batch) => nextOffsetAt(batch, 0) > logStartOffset);

@@ -1,7 +1,7 @@
 // The location: what is written twice, two writers, killed runs, pruning, damage and forgery.
 
 import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import * as files from "node:fs/promises";
 import { join } from "node:path";
 import { backupSamples } from "../../src/backup/age.ts";
@@ -180,16 +180,15 @@ test.each([[[0]], [[1]], [[3]], [[1, 2]], [[0, 1, 2, 3]]])(
   },
 );
 
-test("a restore that goes on does not pass over what an earlier run has given up", async () => {
-  using folder = newFolder();
-  await a.create("lacking");
+/** Three objects of one record each, restored with --accept-loss up to the topic's opening. */
+async function breakOffRestore(topic: string, folder: Folder, before = (): void => undefined) {
+  await a.create(topic);
   for (let i = 0; i < 3; i += 1) {
-    await a.write("lacking", [`${i}=${"v".repeat(1_000)}`]);
-    await a.backUp(folder, { topics: ["lacking"] });
+    await a.write(topic, [`${i}=${"v".repeat(1_000)}`]);
+    await a.backUp(folder, { topics: [topic] });
   }
-  const path = folder.objects()[1];
-  const whole = readFileSync(path);
-  rmSync(path);
+  await a.broker.topics.delete(topic);
+  before();
   const wish = {
     topics: [],
     as: null,
@@ -206,12 +205,30 @@ test("a restore that goes on does not pass over what an earlier run has given up
   await restore({ cluster, archive: folder.archive, onBytes() {}, onLoss() {} }, plan).catch(
     String,
   );
-  writeFileSync(path, whole);
+}
+
+test("a restore that goes on does not pass over what an earlier run has given up", async () => {
+  using folder = newFolder();
+  let path = "";
+  await breakOffRestore("lacking", folder, () => {
+    path = folder.objects()[1];
+    renameSync(path, `${path}.away`);
+  });
+  renameSync(`${path}.away`, path);
 
   expect((await b.run(`restore ${folder.path}`)).err).toContain("has given up offsets 1 to 1");
   const { code, err } = await b.run(`restore ${folder.path} --accept-loss`);
   expect([code, err]).toEqual([0, expect.stringContaining("Given up: offsets 1 to 1")]);
-  await a.broker.topics.delete("lacking");
+});
+
+test("a damaged object that an earlier run has restored is not called given up", async () => {
+  using folder = newFolder();
+  await breakOffRestore("whole", folder);
+  rmSync(folder.objects()[2]);
+
+  const { code, err } = await b.run(`restore ${folder.path} --accept-loss`);
+  expect([code, err]).toEqual([0, expect.not.stringContaining("Given up")]);
+  expect(await b.read("whole")).toHaveLength(3);
 });
 
 const row = (table: string, value: unknown) => ({ access: [{ table, key: "k", row: value }] });
