@@ -96,7 +96,7 @@ export class TierRounds {
     const topic = this.#parts.topics.byId(topicId);
     if (topic === null) return cause;
     const held = `offsets ${firstOffset} to ${nextOffset - 1} of ${topic.name}-${partition}`;
-    const fault = new Fault(cause.code, `${cause.message}. It holds ${held}`);
+    const fault = new Fault(cause.code, `${cause.message} (it holds ${held})`);
     this.#report("read", fault);
     return fault;
   }

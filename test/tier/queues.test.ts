@@ -63,7 +63,7 @@ test("a lost object that holds up one partition is logged with its offsets, and 
   const overview = site.await(groupOverview({ broker, world: systemWorld }, groupId));
   expect({ overview, logged: site.faults[0] }).toMatchObject({
     overview: { lag: 2, lagMs: null },
-    logged: expect.stringContaining("It holds offsets 0 to 1 of t-0"),
+    logged: expect.stringContaining("(it holds offsets 0 to 1 of t-0)"),
   });
 
   site.await(site.deleteBefore(broker, 2));
