@@ -67,7 +67,8 @@ export function ChangeConfig({
   const value = text.trim() || null;
   const told = (one: string): string =>
     configMeaning(name, one) ? `${one} (${configMeaning(name, one)})` : one;
-  const isChange = value === null ? source === "topic" : value !== old;
+  const flaw = value === null ? null : flawOf(name, value);
+  const isChange = flaw === null && (value === null ? source === "topic" : value !== old);
   const loss = isChange ? lossOf(config, value) : null;
   return (
     <ActionDialog
@@ -75,7 +76,8 @@ export function ChangeConfig({
       effect={
         isChange
           ? `${name} of ${topic} changes from ${told(old)} to ${value === null ? "the node's default" : told(value)}. ${loss ?? ""}`
-          : `${name} of ${topic} is ${told(old)}. An empty field means the node's default.`
+          : (flaw ??
+            `${name} of ${topic} is ${told(old)}. An empty field means the node's default.`)
       }
       confirm={loss === null ? undefined : topic}
       request={
@@ -88,6 +90,13 @@ export function ChangeConfig({
       <Field label={name} placeholder="default" value={text} set={setText} />
     </ActionDialog>
   );
+}
+
+/** Why it is no value of a config whose name tells its unit; null: the node will judge. */
+function flawOf(name: string, value: string): string | null {
+  const unit = name.endsWith(".ms") ? "milliseconds" : name.endsWith(".bytes") ? "bytes" : null;
+  if (unit === null || /^[+-]?\d+$/.test(value)) return null;
+  return `${name} must be a whole number of ${unit}.`;
 }
 
 const limitOf = (value: string): number => (Number(value) < 0 ? Infinity : Number(value));
@@ -108,7 +117,7 @@ function lossOf({ name, value: old }: TopicConfig, value: string | null): string
 
 export function AddPartitions({ topic: { name, partitions: old } }: { readonly topic: Topic }) {
   const [text, setText] = useState(String(old + 1));
-  const partitions = Number(text);
+  const partitions = integerOf(text) ?? old;
   return (
     <ActionDialog
       title="Add partitions"

@@ -49,7 +49,9 @@ export function ActionDialog<T>({
   children,
 }: ActionProps<T>) {
   const [typed, setTyped] = useState("");
-  const { isSending, problem, perform } = useSending({ title, done });
+  const { isSending, refusal, perform } = useSending({ title, done });
+  // It stays while the form is mended by it, but must not seem to be about what stands there now.
+  const isOld = JSON.stringify(refusal?.request) !== JSON.stringify(request);
   const isConfirmed = confirm === undefined || typed.trim() === visible(confirm).trim();
   const isReady = request !== null && isConfirmed && !isSending;
   const submit = (event: Event): void => {
@@ -65,9 +67,10 @@ export function ActionDialog<T>({
         {confirm !== undefined && (
           <Field label={`Type ${confirm} to confirm`} value={typed} set={setTyped} />
         )}
-        {problem !== null && (
+        {refusal !== null && (
           <p class="problem" role="alert" ref={bringIntoSight}>
-            {failure(problem)}
+            {isOld && "Last try: "}
+            {failure(refusal.problem)}
           </p>
         )}
         <footer>
@@ -101,10 +104,10 @@ function ignoreHeldEnter(event: KeyboardEvent): void {
 /** The outcome is told also when the form was closed before it came. */
 function useSending<T>({ title, done }: Pick<ActionProps<T>, "title" | "done">) {
   const [isSending, setSending] = useState(false);
-  const [problem, setProblem] = useState<Problem | null>(null);
+  const [refusal, setRefusal] = useState<{ request: ApiRequest; problem: Problem } | null>(null);
   const perform = async (request: ApiRequest, form: Element): Promise<void> => {
     setSending(true);
-    setProblem(null);
+    setRefusal(null);
     try {
       const outcome = done(await send<T>(request));
       tell(outcome);
@@ -112,14 +115,14 @@ function useSending<T>({ title, done }: Pick<ActionProps<T>, "title" | "done">) 
       closeAction();
       if (outcome.next !== undefined) go(outcome.next);
     } catch (thrown) {
-      if (form.isConnected) setProblem(thrown as Problem);
+      if (form.isConnected) setRefusal({ request, problem: thrown as Problem });
       else tell({ text: `${title}: ${failure(thrown as Problem)}` });
     } finally {
       setSending(false);
       changes.value += 1;
     }
   };
-  return { isSending, problem, perform };
+  return { isSending, refusal, perform };
 }
 
 const failure = ({ message, isOutcomeUnknown }: Problem): string =>

@@ -30,12 +30,15 @@ test("a topic is created, configured, widened, trimmed and deleted", async () =>
   await tab.isAccessible("create");
   await tab.enter({ Name: "orders" });
   await tab.sees(".effect", "Creates orders with 2 partitions, each on 1 node");
+  await tab.sees("dialog .problem", /^Last try: .*name/);
   await submit(tab);
   await tab.sees(".end", "No record yet");
   expect(await topic()).toMatchObject({ partitions: 2, configs: { "retention.ms": "86400000" } });
 
   await tab.click("Settings");
   await tab.click("Change retention.ms");
+  await tab.enter({ "retention.ms": "soon" });
+  await tab.sees(".effect", ["retention.ms must be a whole number of milliseconds."]);
   await tab.enter({ "retention.ms": "3600000" });
   await tab.sees(".effect", /\(1 d\) to 3600000 \(1 h\).*deleted for good/);
   await confirm(tab, "orders");
@@ -52,6 +55,9 @@ test("a topic is created, configured, widened, trimmed and deleted", async () =>
   await tab.click("Partitions");
   await tab.click("Add partitions");
   await tab.sees(".effect", "from 2 to 3 partitions");
+  await tab.enter({ "Partitions in all": "4.5" });
+  await tab.sees(".effect", "orders has 2 partitions");
+  await tab.enter({ "Partitions in all": "3" });
   await confirm(tab, "orders");
   await tab.sees("td .dot", ["0", "1", "2"]);
   await tab.click("Delete records");
