@@ -61,8 +61,8 @@ export class Addresses {
   }
 
   /** Every living node that speaks Kafka, the answering one always among them. A minority names the silent ones too: clients
-   *  forget who is left out, and would never find their way back to the majority. */
-  all(reachedAt: HostPort): readonly BrokerAddress[] {
+   *  forget who is left out, and would never find their way back to the majority. `withAway`: every member. */
+  all(reachedAt: HostPort, { withAway = false } = {}): readonly BrokerAddress[] {
     const ways = this.#ways;
     if ("gateway" in ways) return [{ nodeId: gatewayId, ...hostPort(ways.gateway), rack: null }];
     const own = hostPort(ways.advertise ?? reachedAt);
@@ -71,7 +71,7 @@ export class Addresses {
     return cluster.nodes().flatMap(({ nodeId, state, kafka, region: rack }) => {
       if (nodeId === this.nodeId) return [{ nodeId, ...own, rack }];
       const isAway = (state === "down" && !isInMinority) || this.isClosed(nodeId);
-      const address = isAway || kafka === null ? null : parseAddress(kafka);
+      const address = (isAway && !withAway) || kafka === null ? null : parseAddress(kafka);
       return address === null ? [] : [{ nodeId, ...hostPort(address), rack }];
     });
   }

@@ -9,6 +9,7 @@ import { startCluster } from "../../src/testing/index.ts";
 import { batchOf } from "../broker/batches.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { KafkaDoor } from "../simulation/controller/doors.ts";
+import { until } from "../world/real-time.ts";
 import { WireClient } from "./wire-client.ts";
 
 test("kafkajs loses nothing when a leader moves to another node of the same send()", async () => {
@@ -82,3 +83,20 @@ test.each([
   },
   30_000,
 );
+
+test("librdkafka keeps a node that is down among its brokers, unless it asks as an administrator", async () => {
+  await using cluster = await startCluster();
+  await cluster.createTopic("t");
+  await cluster.kill(3);
+  await using client = await WireClient.connect(cluster.node(1).kafka);
+  const brokers = async (topics: readonly object[] | null) => {
+    const told = await client.ask({ name: "Metadata", version: 12, body: { topics } });
+    return (told["brokers"] as { nodeId: number }[]).map(({ nodeId }) => nodeId);
+  };
+  await until(async () => (await brokers([{ name: "t" }])).length === 2, "node 3 to be left out");
+  const software = { clientSoftwareName: "librdkafka", clientSoftwareVersion: "2.16.0" };
+  await client.ask({ name: "ApiVersions", version: 3, body: software });
+  expect(await brokers([{ name: "t" }])).toEqual([1, 2, 3]);
+  expect(await brokers([])).toEqual([1, 2]);
+  expect(await brokers(null)).toEqual([1, 2]);
+}, 30_000);

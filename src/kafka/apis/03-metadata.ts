@@ -90,8 +90,12 @@ export const metadata = api({
       if (all.some(({ leaderId }) => leaderId >= 0)) for (const one of all) one.errorCode = 0;
     }
     const brokers = addresses.all(call.reachedAt);
+    // librdkafka drops a broker that is left out, but goes on waiting for it as its group's coordinator, for ever (its issue 5511).
+    // Its admin client, which asks every broker for a list, names no topic.
+    const withAway =
+      !isAll && asked.length > 0 && call.services.librdkafkaClients.has(call.connection);
     return {
-      brokers,
+      brokers: withAway ? addresses.all(call.reachedAt, { withAway }) : brokers,
       clusterId,
       ...(request.includeClusterAuthorizedOperations && {
         clusterAuthorizedOperations: authorizedOperations(theCluster, call),
