@@ -179,8 +179,6 @@ function zstdDecompress(
 }
 
 function zstdFrame(frame: Uint8Array, bytesMax: number): Uint8Array | Refusal {
-  // The decoder takes no limit of 0, and room may run out exactly at the end of a frame.
-  if (bytesMax < 1) return tooLarge(bytesMax);
   const fits = zstdBytesMax(frame) <= bytesMax;
   const needsStream = zstdNeedsStream(frame);
   // Such a frame names its size.
@@ -188,7 +186,9 @@ function zstdFrame(frame: Uint8Array, bytesMax: number): Uint8Array | Refusal {
   try {
     // Bun's own decoder takes no limit, and 0.4 of the CPU for a batch of 24 KB (December 2026).
     if ("Bun" in globalThis && fits && !needsStream) return plain(Bun.zstdDecompressSync(frame));
-    return plain(zlib().zstdDecompressSync(frame, { maxOutputLength: bytesMax }));
+    // One more: the decoder takes no limit of 0, and Deno's encoder often puts an empty frame behind the data.
+    const made = zlib().zstdDecompressSync(frame, { maxOutputLength: bytesMax + 1 });
+    return made.length > bytesMax ? tooLarge(bytesMax) : plain(made);
   } catch (thrown) {
     return refusalOfCodec(thrown, { codec: "zstd", bytesMax });
   }

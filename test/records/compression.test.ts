@@ -178,6 +178,11 @@ function zstdNaming({ size, blocks }: { size: number; blocks: number }): Uint8Ar
   return frame;
 }
 
+test("an empty zstd frame may follow data that fills the limit, as Deno packs it", () => {
+  const packed = Buffer.concat([compress("zstd", text), Uint8Array.fromHex("28b52ffd2000010000")]);
+  expect(decompress("zstd", packed, text.length)).toEqual(text);
+});
+
 test("a zstd bomb is refused that names a large size within the limit", () => {
   const made = decompress("zstd", zstdNaming({ size: 17 * MiB, blocks: 200 }), 18 * MiB);
   expect("code" in made && made.code).toBe("message_too_large");
