@@ -89,14 +89,16 @@ test("librdkafka keeps a node that is down among its brokers, unless it asks as 
   await cluster.createTopic("t");
   await cluster.kill(3);
   await using client = await WireClient.connect(cluster.node(1).kafka);
-  const brokers = async (topics: readonly object[] | null) => {
-    const told = await client.ask({ name: "Metadata", version: 12, body: { topics } });
+  const brokers = async (topics: readonly object[] | null, allowAutoTopicCreation = true) => {
+    const body = { topics, allowAutoTopicCreation };
+    const told = await client.ask({ name: "Metadata", version: 12, body });
     return (told["brokers"] as { nodeId: number }[]).map(({ nodeId }) => nodeId);
   };
   await until(async () => (await brokers([{ name: "t" }])).length === 2, "node 3 to be left out");
   const software = { clientSoftwareName: "librdkafka", clientSoftwareVersion: "2.16.0" };
   await client.ask({ name: "ApiVersions", version: 3, body: software });
   expect(await brokers([{ name: "t" }])).toEqual([1, 2, 3]);
+  expect(await brokers([{ name: "t" }], false)).toEqual([1, 2]);
   expect(await brokers([])).toEqual([1, 2]);
   expect(await brokers(null)).toEqual([1, 2]);
 }, 30_000);

@@ -91,9 +91,9 @@ export const metadata = api({
     }
     const brokers = addresses.all(call.reachedAt);
     // librdkafka drops a broker that is left out, but goes on waiting for it as its group's coordinator, for ever (its issue 5511).
-    // Its admin client, which asks every broker for a list, names no topic.
-    const withAway =
-      !isAll && asked.length > 0 && call.services.librdkafkaClients.has(call.connection);
+    // Only producers let topics be made. Its admin client must not know such a node: it waits for every broker's list of groups.
+    const isProducer = allowAutoTopicCreation && !isAll && asked.length > 0;
+    const withAway = isProducer && call.services.librdkafkaClients.has(call.connection);
     return {
       brokers: withAway ? addresses.all(call.reachedAt, { withAway }) : brokers,
       clusterId,
