@@ -83,6 +83,6 @@ function isKnown({ state }: Controller, nodeId: number, told: NodeInfo): boolean
 }
 
 export function removedFault(nodeId: number): Fault {
-  const detail = `Cannot start node ${nodeId}: it was removed from its cluster, and its id is never used again. Keep this folder: it may have records that no other node has. To join anew, start with an empty one and --join (with --secure: --invite)`;
+  const detail = `Cannot start node ${nodeId}: it was removed from its cluster, and its id is never used again. Keep this folder: it may have records that no other node has. To join anew, start with an empty one and --join (with --secure: --invite-file)`;
   return new Fault("policy_violation", detail, { members: { nodeId, removed: true } });
 }

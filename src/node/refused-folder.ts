@@ -28,11 +28,11 @@ export function forgetRefusal(dir: string): void {
 }
 
 export const removedReason = (nodeId: number): string =>
-  `node ${nodeId} was removed from its cluster: stop it; to join anew, start it with an empty data folder and --join (with --secure: --invite)`;
+  `node ${nodeId} was removed from its cluster: stop it; to join anew, start it with an empty data folder and --join (with --secure: --invite-file)`;
 
 /** `more`: one of the two sentences below, or nothing. */
 export function dismissed(nodeId: number, peerId: number, more: string): Fault {
-  const detail = `Node ${nodeId} was removed from its cluster, or replaced (node ${peerId} says so). Keep this folder: it may have records that no other node has. To join anew, start with an empty one and --join (with --secure: --invite)${more}`;
+  const detail = `Node ${nodeId} was removed from its cluster, or replaced (node ${peerId} says so). Keep this folder: it may have records that no other node has. To join anew, start with an empty one and --join (with --secure: --invite-file)${more}`;
   return new Fault("policy_violation", detail);
 }
 
