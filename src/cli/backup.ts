@@ -38,13 +38,14 @@ export async function takeBackups(call: Invocation): Promise<number> {
   const everyMs = options.every ?? (options.follow ? followMs : null);
   const archive = archiveOf(call);
   if (isAbsolute(archive.name)) refuseDataFolder(archive.name);
+  let said: readonly string[] = [];
   // The first run's failure ends --follow too: it is most likely a mistake of setup.
   for (let runs = 0; ; runs += 1) {
     let dueAt = world.monotonic() + (everyMs ?? 0);
     try {
       const isFull = options.full && runs === 0;
-      await withCluster(call, (cluster) =>
-        takeBackup(call, { cluster, archive }, { isFull, everyMs }),
+      said = await withCluster(call, (cluster) =>
+        takeBackup(call, { cluster, archive, said }, { isFull, everyMs }),
       );
       if (options.keep !== null) await pruneAndTell(call, archive);
     } catch (thrown) {
@@ -64,11 +65,12 @@ function refuseDataFolder(dir: string): void {
   if (dirname(dir) !== dir) refuseDataFolder(dirname(dir));
 }
 
+/** Returns its notes. It says them unless they are `said`, those of the run before. */
 async function takeBackup(
   call: Invocation,
-  parts: { readonly cluster: Cluster; readonly archive: Archive },
+  { said, ...parts }: { cluster: Cluster; archive: Archive; said: readonly string[] },
   how: { readonly isFull: boolean; readonly everyMs: number | null },
-): Promise<void> {
+): Promise<string[]> {
   const { backupTopics: topics, storedIn, withCredentials } = call.options;
   const meter = meterOf(call, "Copied");
   const wish = { topics, storedIn, withCredentials, ...how };
@@ -81,12 +83,13 @@ async function takeBackup(
   const lead = "A restore will not start these, but can tell how to make them again:";
   const notes = [...manifest.notes, ...definitionLines(lead, manifest.definitions ?? [])];
   const { words, ...added } = meter.end();
-  for (const note of notes) say(call, note);
+  if (notes.join("\n") !== said.join("\n")) for (const note of notes) say(call, note);
   await tell(
     call,
     { ...summary, addedBytes: added.bytes, ms: added.ms, notes },
     `Backup ${summary.number} of ${dateOf(summary.takenAt)}: ${plural(summary.topics, "topic")}, ${plural(summary.groups, "group")}, ${byteText(summary.bytes)}. ${words}`,
   );
+  return notes;
 }
 
 const titles = {
@@ -163,11 +166,12 @@ export async function pruneBackups(call: Invocation): Promise<number> {
 }
 
 async function pruneAndTell(call: Invocation, archive: Archive): Promise<void> {
-  const { keep, dryRun: isDryRun } = call.options;
+  const { keep, follow, json, dryRun: isDryRun } = call.options;
   const { takenAt } = await archive.summary((await numbersIn(archive)).at(-1)!);
   // By the earlier clock, the cluster's or this one: one that is ahead would delete all older backups.
   const before = Math.min(takenAt, world.now()) - keep!;
   const gone = await prune(archive, { before, isDryRun });
+  if (follow && !json && gone.backups + gone.objects === 0) return;
   const what = `${plural(gone.backups, "backup")} and ${plural(gone.objects, "object")}`;
   await tell(call, { pruned: gone }, `${isDryRun ? "Would delete" : "Deleted"} ${what}.`);
 }

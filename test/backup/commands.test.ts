@@ -221,6 +221,7 @@ test("--follow goes on after a failure, prunes, and tells the cluster when the n
     onPause: async () => void (await steps.shift()!()),
   });
   expect(err).toMatch(/Backup 1 .*will be tried again.*Backup 2 .*Deleted 1 backup .*enough/s);
+  expect(err).not.toContain("Deleted 0");
   const page = await (await a.send(a.admin, "GET /metrics")).text();
   expect(page).toContain(`rivulet_backup_overdue_seconds{backup="${folder.path}"} 0`);
   const { takenAt } = await folder.archive.summary(2);

@@ -70,6 +70,15 @@ test("what a restore does not start is named, and its script makes the same agai
   using narrow = newFolder();
   expect(await ran(a, ["backup", narrow.path], key)).toContain("demo (only its name)");
   expect(readFileSync(join(narrow.path, manifestKey(1)), "utf8")).not.toContain("datagen");
+  let pauses = 0;
+  const followed = await a.run(`backup ${narrow.path} --follow`, {
+    onPause: () => (++pauses < 2 ? Promise.resolve() : Promise.reject(new Error("enough"))),
+  });
+  expect(followed.err.match(/Connectors: demo|Backup \d/g)).toEqual([
+    "Connectors: demo",
+    "Backup 2",
+    "Backup 3",
+  ]);
   const restored = await ran(b, ["restore", folder.path, "--yes"]);
   expect(restored).toContain(`Not restored:\n${names}`);
   const script = await ran(b, /again: rivulet (.*)$/.exec(restored)![1].split(" "));
