@@ -34,6 +34,8 @@ interface Status extends App {
 const lookMs = 100;
 /** Half a minute at least. */
 const looksMax = 300;
+/** The lines of a trace that lie in the node's minified bundle. They would bury the app's own; --json has them. */
+const ownFrames = /\n\s+at .*\btask-worker\.js:.*/g;
 
 export async function deployApp(call: Invocation): Promise<number> {
   const { name, ...body } = await packed(call.positionals[0]);
@@ -179,7 +181,9 @@ async function show(call: Invocation, status: Status): Promise<number> {
     [task, state, nodeId, ...counts.map((name) => report[name])].map((cell) => String(cell ?? "-")),
   );
   const notes = status.tasks.flatMap(({ task, trace, warnings }) =>
-    [trace ?? [], warnings].flat().map((note) => `Shard ${task}: ${note}`),
+    [trace?.replaceAll(ownFrames, "") ?? [], warnings]
+      .flat()
+      .map((note) => `Shard ${task}: ${note}`),
   );
   const lines = [
     `${status.name}, as ${status.principal}`,

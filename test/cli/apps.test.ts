@@ -40,7 +40,8 @@ test("apps deploy says where a file does not build", async () => {
 });
 
 test("apps status shows the stack of what the app has thrown, and not that of our fault", async () => {
-  const thrown = Object.assign(new TypeError("no country"), { stack: "    at of (app.mjs:4:2)" });
+  const stack = "    at of (app.mjs:4:2)\n    at #step (/r/dist/node/task-worker.js:14:11322)";
+  const thrown = Object.assign(new TypeError("no country"), { stack });
   const trace = traceOf(recordFault(undefined, thrown));
   const tasks = [{ task: 0, state: "restarting", trace, warnings: [], report: {} }];
   using node = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => Response.json({ tasks }) });
@@ -48,4 +49,6 @@ test("apps status shows the stack of what the app has thrown, and not that of ou
   expect(out).toEndWith(
     "Shard 0: Cannot process what fell due by time: no country\nCaused by: TypeError: no country\n    at of (app.mjs:4:2)\n",
   );
+  const asJson = await runLine(`apps status shop --json --url ${node.url.origin}`);
+  expect(asJson.out).toContain("task-worker.js");
 });
