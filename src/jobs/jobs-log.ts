@@ -163,7 +163,9 @@ export class JobsLog {
 export function specOf(table: JobTable, job: JobName): JobSpec {
   const spec = table.specs.get(jobKey(job));
   if (spec !== undefined) return spec;
-  throw new Fault("job_not_found", `There is no ${job.kind} ${job.name.slice(0, 200)}`);
+  // An app may also run in a process of its owner's, of which the nodes keep no job.
+  const kind = job.kind === "app" ? "deployed app" : job.kind;
+  throw new Fault("job_not_found", `There is no ${kind} ${job.name.slice(0, 200)}`);
 }
 
 const specsOf = (all: Iterable<JobSpec>, kind: JobKind): JobSpec[] =>
