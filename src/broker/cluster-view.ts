@@ -275,7 +275,7 @@ export class ClusterView {
     const named = away.join(" and ");
     if (here >= majority)
       return `the controller has no leader; an election is under way, or its leader is out of reach (no connection to node ${named})`;
-    return `the controller has no leader: ${here} of its ${voters.length} voters can be reached, ${majority} are needed (no connection to node ${named}). Start what is down. Only if it is lost for good: rivulet cluster recover`;
+    return `the controller has no leader: ${here} of its ${voters.length} voters can be reached, ${majority} are needed (no connection to node ${named}). Start what is down; if addresses have changed, with --join and the new URL of another node. Only if it is lost for good: rivulet cluster recover`;
   }
 
   async #transferPartition(log: PartitionLog, toNode: number): Promise<Done> {

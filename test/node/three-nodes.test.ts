@@ -163,7 +163,7 @@ describe.concurrent("three nodes", () => {
     await Promise.all([second.process.killHard(), third.process.killHard()]);
     await until("words about the majority", async () => {
       const { reason } = await json(`${first.url}/readyz`);
-      return /1 of its 3 voters can be reached, 2 are needed.*rivulet cluster recover/.test(
+      return /1 of its 3 voters can be reached, 2 are needed.*--join.*rivulet cluster recover/.test(
         reason ?? "",
       );
     });

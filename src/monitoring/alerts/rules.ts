@@ -50,6 +50,7 @@ export const rules: readonly Rule[] = [
     steps: [
       "Run `rivulet cluster status` with the `--url` of each node. If others answer and see each other, only the node that called is cut off: mend its network.",
       "Start the nodes that are down, each with its usual command and its own data folder. Do not empty a folder.",
+      "If their addresses have changed, start each with `--join` and the new URL of another node.",
       "Only if their disks are gone for good: `rivulet cluster recover` shows what is left, and changes nothing without `--accept-loss`.",
     ],
   },
