@@ -16,7 +16,7 @@ export async function setAuth({ options, positionals, terminal }: Invocation): P
   const body = { mode: mode === "none" ? "off" : mode };
   const { json } = await new Client(options).ask("/v1/auth", { method: "PUT", body });
   terminal.say(
-    `The cluster's auth mode is ${mode}. Start each node with --auth ${mode} from now on.`,
+    `The cluster's auth mode is ${mode}. Start each node with --auth ${mode} from now on: a running node never checks less than its own --auth says.`,
   );
   warnOfUnheard(terminal, json);
   return 0;

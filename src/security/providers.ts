@@ -55,7 +55,10 @@ export async function addProvider(
   if (!found.ok) return refuse("invalid_request", found.detail);
   const other = providerOfIssuer(security, issuer);
   if (other !== undefined)
-    return refuse("duplicate_resource", `The provider ${other.name} has this issuer`);
+    return refuse(
+      "duplicate_resource",
+      `The provider ${other.name} has this issuer. To change it, remove it and add it again, which ends the sessions of its users`,
+    );
   const row = { ...wanted, claim, id: security.world.randomBytes(8).toHex() };
   const changed = await security.change([providers.replace(name, null, row)]);
   if (changed.ok) security.audit.changed(by, "provider.add", row);

@@ -239,6 +239,13 @@ test("keys are fetched for an unknown kid once in 30 s, and kept while the provi
   expect(await keyIds()).toEqual(second);
 });
 
+test("who adds a provider again is told how to change it", async () => {
+  await trust({ clientId: "public" });
+  const changed = { name: "corp", issuer: provider.issuer, clientId: "confidential" };
+  const answer = await shop.send(shop.admin, "POST /v1/oidc-providers", changed);
+  expect(await answer.json()).toMatchObject({ detail: expect.stringContaining("remove it") });
+});
+
 test("a provider that is away is told with the reason, which Deno has in the cause", async () => {
   const thrown = new TypeError("fetch failed", { cause: new Error("Connection refused") });
   using _ = spyOn(globalThis, "fetch").mockRejectedValue(thrown);
