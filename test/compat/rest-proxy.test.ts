@@ -37,6 +37,12 @@ test("JSON is stored without spaces, and digit for digit", async () => {
   ]);
 });
 
+test("JSON under the type of binary records is told which type to name", async () => {
+  const body = { records: [{ value: { page: "/" } }] };
+  const told = await ask("POST /topics/untyped", body, "application/json");
+  expect(told.body).toMatchObject({ message: expect.stringContaining(typeOf("json")) });
+});
+
 test.each(["json", "jsonschema"])(
   "a %s key has the same bytes in v2 and v3, however it was spelled",
   async (format) => {

@@ -73,7 +73,10 @@ async function produce({ http, params }: RestCall) {
 
 function bytesOf(data: RawJson, part: RecordPart, format: Format): Uint8Array {
   if (format !== "binary") return encodeUtf8(part === "key" ? data.asKey : data.compact);
-  return bytesOfBase64(data.string, "With this Content-Type a key or value");
+  return bytesOfBase64(
+    data.string,
+    "JSON needs Content-Type: application/vnd.kafka.json.v2+json. With this one a key or value",
+  );
 }
 
 /** null: the part is written as it is. */
