@@ -6,7 +6,7 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
-import { chainEnd } from "../certificate-chain.ts";
+import { certificatesIn, chainEnd } from "../certificate-chain.ts";
 import { Fault } from "../errors.ts";
 import { contextOf, type ServerTls } from "../sockets/tls.ts";
 import type { PeerTls } from "../transport/peer-auth.ts";
@@ -22,6 +22,7 @@ export type CertificatePaths = Readonly<Partial<Record<Part, string | null>>>;
 const pollMs = 2_000;
 const dayMs = 86_400_000;
 const warningDays = 14;
+const damaged = "it is cut short, or a certificate in it cannot be read";
 
 export class CertificateFiles implements PeerTls {
   /** Sees the new texts of a reload, and throws if they do not go with another port's. */
@@ -93,8 +94,8 @@ export class CertificateFiles implements PeerTls {
   /** Not at a start: there is nothing better then, and the clock may be what is wrong. */
   #refuseWorse(texts: Texts, now: number): void {
     for (const part of ["ca", "clientCa"] as const)
-      if (isCutShort(texts[part]) && !isCutShort(this.#texts[part]))
-        throw new Fault("invalid_config", `Cannot use ${this.#paths[part]}: it is cut short`);
+      if (isDamaged(texts[part]) && !isDamaged(this.#texts[part]))
+        throw new Fault("invalid_config", `Cannot use ${this.#paths[part]}: ${damaged}`);
     const { cert } = texts;
     const why = cert === undefined ? null : whyClientsRefuse(cert, now);
     if (why !== null && whyClientsRefuse(this.cert, now) === null)
@@ -144,16 +145,23 @@ function whyClientsRefuse(cert: string, now: number): string | null {
   const { from, to } = validityOf(cert);
   if (now < from) return `it is not valid before ${new Date(from).toISOString()}`;
   if (now > to) return `it has expired at ${new Date(to).toISOString()}`;
-  return isCutShort(cert) ? "it is cut short" : null;
+  return isDamaged(cert) ? damaged : null;
 }
 
-/** The runtime would use the certificates before the cut, without a word. */
-function isCutShort(pem: string | undefined): boolean {
+/** The runtime would use the certificates before the damage, without a word. */
+function isDamaged(pem: string | undefined): boolean {
   if (pem === undefined) return false;
   const begin = "-----BEGIN";
   const lastLine = pem.slice(pem.lastIndexOf("\n") + 1);
   if (lastLine !== "" && begin.startsWith(lastLine)) return true;
-  return !/-----END [^-]+-----/.test(pem.slice(pem.lastIndexOf(begin)));
+  const [, ...blocks] = pem.split(begin);
+  if (!blocks.every((block) => /-----END [^-]+-----/.test(block))) return true;
+  try {
+    certificatesIn(pem);
+    return false;
+  } catch {
+    return true;
+  }
 }
 
 /** Throws Fault invalid_config. */

@@ -93,6 +93,25 @@ test.each(["ca", "clientCa"] as const)("a %s file that is cut short drops no aut
   }
 });
 
+test.each(["ca", "clientCa"] as const)(
+  "a %s file with a damaged authority is not taken",
+  (part) => {
+    const path = join(dir, part);
+    const [first, other] = [tlsOf("first").ca, tlsOf("other").ca];
+    writeFileSync(path, first + other);
+    const files = new CertificateFiles({ [part]: path });
+    const withoutLine = first.split("\n").toSpliced(3, 1).join("\n");
+    for (const damaged of [withoutLine, `${first.slice(0, 200)}\n`]) {
+      writeFileSync(path, first + damaged + other);
+      files.reload(Date.now(), silentLog);
+      expect(files[part]).toBe(first + other);
+    }
+    writeFileSync(path, `# A comment\n${other}\n${first}`);
+    files.reload(Date.now(), silentLog);
+    expect(files[part]).toStartWith("# A comment");
+  },
+);
+
 const askedAt = (host: string, given = {}) => {
   const ports = { http: "0.0.0.0:1", kafka: `${host}:2`, listen: parseAddress(`${host}:3`)! };
   const kafka = { kafkaAdvertise: null, kafkaGateway: null };
