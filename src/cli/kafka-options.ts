@@ -39,7 +39,7 @@ export async function kafkaPortTaken(
   }
   const { portOwner } = await import("../node/port-owner.ts");
   const { freePortAbove } = await import("../node/free-port.ts");
-  const owner = (await portOwner(host, port)) ?? "another process";
+  const owner = await portOwner(host, port);
   const why =
     fault.members["isKnown"] === true
       ? ", which speaks Kafka too: this node's clients know it by that port, and would write into the other's log. Start this one first, or give it a port of its own and tell them"

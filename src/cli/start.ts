@@ -248,7 +248,7 @@ async function peerPortTaken(peer: PeerOptions | null, fault: unknown): Promise<
   if (peer === null || code !== "EADDRINUSE") return null;
   const { host, port } = peer.listen;
   const { portOwner } = await import("../node/port-owner.ts");
-  const owner = (await portOwner(host, port)) ?? "another process";
+  const owner = await portOwner(host, port);
   return new Failure(
     `Peer port ${port} of ${host} is taken by ${owner}.\n` +
       `Give this node one of its own: --peer ${host}:PORT`,
@@ -276,7 +276,7 @@ async function portTaken(address: Address, fault: unknown): Promise<Failure | nu
     return new Failure(`Cannot listen on ${host}:${port}: no such address on this machine`);
   if (code !== "EADDRINUSE") return null;
   const { portOwner } = await import("../node/port-owner.ts");
-  const owner = (await portOwner(host, port)) ?? "another process";
+  const owner = await portOwner(host, port);
   const { freePortAbove } = await import("../node/free-port.ts");
   const next = await freePortAbove(host, port);
   return new Failure(

@@ -112,7 +112,7 @@ export function unbound(
 /** Said aloud, for a client that is not told would meet whoever has the port. */
 export async function tellTaken({ host, port }: HostPort, log: Log): Promise<void> {
   const { portOwner } = await import("./port-owner.ts");
-  const owner = (await portOwner(host, port)) ?? "another process";
+  const owner = await portOwner(host, port);
   log.write("warn", "The usual port of Kafka is taken, so the next free one is used", {
     port,
     owner,

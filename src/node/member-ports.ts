@@ -74,7 +74,7 @@ async function unbound(
   const { portOwner } = await import("./port-owner.ts");
   const why =
     cause.code === "EADDRINUSE"
-      ? `it is taken by ${(await portOwner(place.host, place.port)) ?? "another process"}`
+      ? `it is taken by ${await portOwner(place.host, place.port)}`
       : (cause.code ?? cause.message);
   const detail = `Cannot open --${flag} ${addressText(place)}: ${why}`;
   // The command takes any fault with such a cause for the peer port's.

@@ -1,18 +1,18 @@
 // Who listens on a port of this machine, for the message of the one who could not.
 //
-// Promise: a best guess in words, or null; never throws, never waits long. Only for a person.
+// Promise: a best guess in words; never throws, never waits long. Only for a person.
 
 import { readdirSync, readlinkSync } from "node:fs";
 import { connect } from "../../edge/client/client.ts";
 import { addressText } from "../address.ts";
 import { readHint } from "../file-presence.ts";
 
-/** "a Rivulet node", "nginx (pid 4711)", or null when it cannot be told. */
-export async function portOwner(host: string, port: number): Promise<string | null> {
+/** "another Rivulet node", "nginx, pid 4711", or "another process" when it cannot be told. */
+export async function portOwner(host: string, port: number): Promise<string> {
   const process = listeningProcess(port);
   const pid = process === null ? "" : ` (${process})`;
   if (await isRivulet(host, port)) return `another Rivulet node${pid}`;
-  return process;
+  return process ?? "another process";
 }
 
 async function isRivulet(host: string, port: number): Promise<boolean> {

@@ -62,7 +62,7 @@ export async function openRegistryPort(wanted: RegistryPortOptions, needs: Needs
       if (code !== "EADDRINUSE") throw unbound({ host, port }, code);
       if (!isMovable || port >= first + portsTried) {
         const owner = await (await import("./port-owner.ts")).portOwner(host, port);
-        throw unbound({ host, port }, `it is taken by ${owner ?? "another process"}`);
+        throw unbound({ host, port }, `it is taken by ${owner}`);
       }
       if (port === known && needs.hasSchemas && (await isRegistry(urlOf(host, port), world)))
         throw unbound(
