@@ -12,6 +12,7 @@ import { fromBase64 } from "./base64.ts";
 import { verifiesHmac, wallClock } from "./environment.ts";
 import { withJsonAsText } from "./json-as-text.ts";
 import { GroupRecord, type GroupRecordJson } from "./group-record.ts";
+import { tellError } from "./on-error.ts";
 
 export type { GroupRecord };
 
@@ -21,7 +22,7 @@ export type Secrets = string | undefined | readonly (string | undefined)[];
 export interface HandlerOptions {
   /** How far a delivery's time may be from the clock, ms; default 300,000. */
   readonly toleranceMs?: number;
-  /** Hears what a handler throws. Default: console.error. */
+  /** Hears what a handler throws. Default: console.error, which also hears what this throws. */
   readonly onError?: (error: unknown, record: GroupRecord) => void;
 }
 
@@ -36,13 +37,13 @@ interface Delivery {
 export function handler<Context extends unknown[]>(
   secrets: Secrets | ((...context: Context) => Secrets),
   handle: (record: GroupRecord, ...context: Context) => unknown,
-  { toleranceMs = 300_000, onError = (error) => console.error(error) }: HandlerOptions = {},
+  options: HandlerOptions = {},
 ): (request: Request, ...context: Context) => Promise<Response> {
   return async (request, ...context) => {
     if (request.method !== "POST")
       return new Response(null, { status: 405, headers: { allow: "POST" } });
     const keys = [typeof secrets === "function" ? secrets(...context) : secrets].flat().map(keyOf);
-    const body = await verified(request, keys, toleranceMs);
+    const body = await verified(request, keys, options.toleranceMs ?? 300_000);
     if (typeof body === "string") return Response.json({ error: body }, { status: 401 });
     const { ordered, records } = JSON.parse(
       withJsonAsText(new TextDecoder().decode(body)),
@@ -60,7 +61,7 @@ export function handler<Context extends unknown[]>(
       } catch (thrown) {
         if (ordered === "partition") stopped.add(`${topic}/${partition}`);
         error ??= String(thrown).slice(0, 1_000);
-        onError(thrown, record);
+        tellError(options, thrown, record);
       }
     }
     if (error === undefined) return new Response(null, { status: 204 });

@@ -9,6 +9,7 @@ import type { Client } from "./client.ts";
 import { defaultEnvironment as environment, pause } from "./environment.ts";
 import type { RivuletError } from "./errors.ts";
 import { HeldLeases, LeasedRecord, type LeasedRecordJson } from "./held-leases.ts";
+import { tellError } from "./on-error.ts";
 import { refuseUnknown } from "./options.ts";
 import { decoding } from "./reading.ts";
 
@@ -148,7 +149,7 @@ class Worker {
       refuse(`concurrency must be a whole number from 1, got ${concurrency}`);
     this.#options = options;
     this.#handler = handler;
-    const onError = (error: unknown): void => this.#tell(error, null);
+    const onError = (error: unknown): void => tellError(options, error, null);
     this.#held = new HeldLeases(client, { group, workMsMax, onError });
   }
 
@@ -205,7 +206,7 @@ class Worker {
     const { retryable, code } = thrown as Partial<RivuletError>;
     if (retryable !== true && code !== "unknown_topic_or_partition") throw thrown;
     // Once, for it may be a typing error.
-    if (retryable === true || !this.#hasMissedTopic) this.#tell(thrown, null);
+    if (retryable === true || !this.#hasMissedTopic) tellError(this.#options, thrown, null);
     this.#hasMissedTopic ||= retryable !== true;
     await pause(environment, 1_000, this.#options.signal).catch(() => undefined);
     return 0;
@@ -241,7 +242,7 @@ class Worker {
       this.#held.settle(record, reason === null ? null : { reject: true, reason });
     } catch (thrown) {
       this.#held.settle(record, { delayMs: this.#delayMs(record), reason: String(thrown) });
-      this.#tell(thrown, record);
+      tellError(this.#options, thrown, record);
     }
   }
 
@@ -250,16 +251,9 @@ class Worker {
       const ms = Math.ceil(this.#options.retryDelayMs?.(record) ?? NaN);
       if (!Number.isNaN(ms)) return Math.max(0, Math.min(ms, delayMsMax));
     } catch (thrown) {
-      this.#tell(thrown, record);
+      tellError(this.#options, thrown, record);
     }
     return backOffMs(record);
-  }
-
-  /** Whether `onError` throws or rejects, the leases in hand still have to be settled. */
-  #tell(fault: unknown, record: LeasedRecord | null): void {
-    if (this.#options.onError === undefined) return console.error(fault);
-    const telling = new Promise((resolve) => resolve(this.#options.onError!(fault, record)));
-    telling.catch((thrown: unknown) => console.error(thrown, fault));
   }
 }
 

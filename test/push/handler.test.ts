@@ -1,4 +1,4 @@
-import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -59,6 +59,17 @@ test.each([
   );
   const answer = await receive(signed({ ordered, records }));
   expect([answer.status, await answer.json()]).toEqual([207, { error: "Error: bad", ack }]);
+});
+
+test.each([
+  ["throws", (): unknown => JSON.parse("down")],
+  ["rejects", () => Promise.reject(new Error("down"))],
+])("an onError that %s costs no acknowledgement, and is logged", async (_, onError) => {
+  using logged = spyOn(console, "error").mockImplementation(() => undefined);
+  const receive = handler(secret, ({ offset }) => offset === 1 && JSON.parse("bad"), { onError });
+  const answer = await receive(signed({ ordered: "none", records }));
+  expect(await answer.json()).toMatchObject({ ack: [place(0, 0), place(0, 2), place(1, 0)] });
+  await until(() => logged.mock.calls.length === 1, "the log line");
 });
 
 test.each([

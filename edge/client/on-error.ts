@@ -1,0 +1,12 @@
+// The `onError` of a work queue and of a subscription's receiver.
+
+/** Whether `onError` throws or rejects, the other records in hand still have to be handled and acknowledged. */
+export function tellError<Of>(
+  options: { readonly onError?: (error: unknown, record: Of) => void },
+  fault: unknown,
+  record: Of,
+): void {
+  if (options.onError === undefined) return console.error(fault);
+  const telling = new Promise((resolve) => resolve(options.onError!(fault, record)));
+  telling.catch((thrown: unknown) => console.error(thrown, fault));
+}
