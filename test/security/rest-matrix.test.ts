@@ -43,7 +43,10 @@ async function makeKeys(action: Action, type: ResourceType): Promise<string[]> {
 }
 
 /** For operations whose topic is not in the path; the others take or refuse it behind their question. */
-const body = { topic: "hidden", topic_name: "hidden", partition: 0, offset: 0, value: "x" };
+const usual = { topic: "hidden", partition: 0, offset: 0, value: "x" };
+/** The making of a topic in v3 refuses fields that it does not know. */
+const bodyFor = (path: string) =>
+  path.endsWith("{cluster}/topics") ? { topic_name: "hidden" } : usual;
 const params: Record<string, string> = { cluster: clusterId, time: "latest", broker: "1" };
 
 async function send(key: string | undefined, method: string, path: string) {
@@ -51,7 +54,7 @@ async function send(key: string | undefined, method: string, path: string) {
   const response = await fetch(`${node.url}${filled}?topic=hidden&timeout=0`, {
     method,
     headers: key === undefined ? {} : { authorization: `Basic ${btoa(`any:${key}`)}` },
-    body: method === "POST" ? JSON.stringify(body) : undefined,
+    body: method === "POST" ? JSON.stringify(bodyFor(path)) : undefined,
   });
   return { status: response.status, text: await response.text() };
 }
