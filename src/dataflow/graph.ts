@@ -126,11 +126,15 @@ export class Graph {
 
   /** Sentences that say why the graph cannot run on several shards; none if it can. */
   get needsOneShard(): string[] {
-    return this.nodes.flatMap(({ name, operator: { inputs, placement, needsOneShard } }) => {
+    const steps = this.nodes.flatMap(({ name, operator: { inputs, placement, needsOneShard } }) => {
       const repeats = placement !== undefined && inputs.some((one) => one.placement === "all");
       const why = repeats ? "each shard would pass on the global table" : needsOneShard;
       return why === undefined ? [] : [`${name}: ${why}`];
     });
+    const globals = new Set(this.sources.flatMap(({ topic, global }) => (global ? topic : [])));
+    const shared = this.sources.filter(({ topic, global }) => !global && globals.has(topic));
+    const why = "it is a global table too, so each shard would read all of it";
+    return [...steps, ...shared.map(({ topic }) => `${topic}: ${why}`)];
   }
 
   /** A line for each node with state. State may be read by a graph with the same lines; functions are not compared. */

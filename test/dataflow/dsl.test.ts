@@ -366,6 +366,20 @@ test("of a topic that is read twice, drive() takes stream time from the value, a
   expect(valuesOf(drive(built).pipe("in", 5, { key: "a", time: 100 }))).toEqual([1]);
 });
 
+test.each(["stream", "table"] as const)(
+  "a global table's topic that is a %s too needs one shard",
+  (kind) => {
+    const built = app("global");
+    built.globalTable("rates");
+    built[kind]("other");
+    expect(built.graph.needsOneShard).toEqual([]);
+    built[kind]("rates");
+    expect(built.graph.needsOneShard).toEqual([
+      expect.stringContaining("rates: it is a global table too"),
+    ]);
+  },
+);
+
 test("the changes of a global table are not passed on once for each shard", () => {
   type Any = Stream<string | null, unknown>;
   const near = { within: 1, grace: 0 };
