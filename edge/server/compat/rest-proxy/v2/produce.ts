@@ -75,7 +75,7 @@ function bytesOf(data: RawJson, part: RecordPart, format: Format): Uint8Array {
   if (format !== "binary") return encodeUtf8(part === "key" ? data.asKey : data.compact);
   return bytesOfBase64(
     data.string,
-    "JSON needs Content-Type: application/vnd.kafka.json.v2+json. With this one a key or value",
+    "With this Content-Type (for JSON: application/vnd.kafka.json.v2+json) a key or value",
   );
 }
 
