@@ -12,7 +12,7 @@
 import type { Change, Receiver, Window } from "./change.ts";
 import type { Clock, TimeRule } from "./clock.ts";
 import type { KeyBytes } from "./key-bytes.ts";
-import type { InputRecord, OutputRecord, Sink, Source, View, ViewRow } from "./ports.ts";
+import type { InputRecord, Origin, OutputRecord, Sink, Source, View, ViewRow } from "./ports.ts";
 import type { Rows } from "./store/store.ts";
 
 export interface Named {
@@ -87,7 +87,7 @@ export interface Context {
   isInStep(): boolean;
   /** Counts a record whose windows had closed: an aggregate leaves it out, a join may have forgotten its partners. */
   late(): void;
-  read(topic: string, receive: (record: InputRecord) => void): void;
+  read(from: Origin, receive: (record: InputRecord) => void): void;
   write(record: OutputRecord): void;
   show(view: string, id: KeyBytes, row: ViewRow | undefined): void;
 }

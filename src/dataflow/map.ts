@@ -7,6 +7,8 @@ import { keyBytes } from "./key-bytes.ts";
 export interface MapOptions extends Named {
   /** It may send a change under another key than it came with. */
   readonly rekeys?: boolean;
+  /** null: the changes that it sends have no windows. */
+  readonly closing?: null;
   /** What to call it in names and descriptions. Default "map". */
   readonly kind?: string;
 }
@@ -15,13 +17,14 @@ export interface MapOptions extends Named {
 export function map<A, B>(
   input: Flow<A>,
   step: (change: Change<A>, send: Receiver<B>) => void,
-  { name, rekeys = false, kind = "map" }: MapOptions = {},
+  { name, rekeys = false, closing, kind = "map" }: MapOptions = {},
 ): Flow<B> {
   return input.graph.add<B>({
     kind,
     name,
     inputs: [input],
     ...(rekeys && { placement: "any" }),
+    ...(closing === null && { closing }),
     start: (_, send) => [(change: Change<A>) => step(change, send)],
   });
 }

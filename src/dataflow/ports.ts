@@ -40,9 +40,12 @@ export interface Source<V> extends Named {
   prepare?(records: readonly InputRecord[], registry: Registry): Promise<void>;
   /** A stream's change: `after` is undefined for a null value. undefined leaves the record out. */
   decode(record: InputRecord): Change<V> | undefined;
-  /** Present if the time that `decode` gives is not the record's timestamp: stream time is to follow this one. */
+  /** Present if the time that `decode` gives is not the record's timestamp: stream time is to follow this one. -1: it tells none. */
   timeOf?: ((record: InputRecord) => number) | undefined;
 }
+
+/** Where a step's records come from, and what time they have. */
+export type Origin = Pick<Source<unknown>, "topic" | "timeOf">;
 
 export function source<V>(graph: Graph, spec: Source<V>): Flow<V> {
   graph.sources.push(spec);
@@ -53,7 +56,7 @@ export function source<V>(graph: Graph, spec: Source<V>): Flow<V> {
     inputs: [],
     placement: spec.global ? "all" : "partition",
     start(context, send) {
-      context.read(spec.topic, (record) => {
+      context.read(spec, (record) => {
         const change = spec.decode(record);
         if (change !== undefined) send(change);
       });

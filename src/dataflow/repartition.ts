@@ -31,7 +31,7 @@ export function repartition<V>(input: Flow<V>, { name, check }: Named & Checked<
     start(context, send) {
       const topic = context.repartitionTopic;
       if (topic === undefined) return [send];
-      context.read(topic, ({ value }) => send(unpackValue(bytesOf(value!)) as Change<V>));
+      context.read({ topic }, ({ value }) => send(unpackValue(bytesOf(value!)) as Change<V>));
       const write = (change: Change<V>): void => {
         if (change.after !== undefined) check?.(change.after);
         const key = toArray(keyBytes(change.key));

@@ -10,7 +10,7 @@ import type { Change, Payload, Receiver } from "./change.ts";
 import { Clock, type TimeRule } from "./clock.ts";
 import type { Context, Flow, Graph } from "./graph.ts";
 import type { KeyBytes } from "./key-bytes.ts";
-import type { InputRecord, OutputRecord, ViewRow } from "./ports.ts";
+import type { InputRecord, Origin, OutputRecord, ViewRow } from "./ports.ts";
 import { State, type StateRow } from "./state.ts";
 import type { Rows, Store } from "./store/store.ts";
 
@@ -61,7 +61,11 @@ export class Topology {
   readonly #options: TopologyOptions;
   readonly #state: State;
   readonly #readers = new Map<string, ((record: InputRecord) => void)[]>();
-  readonly #sourceTopics = new Map<Flow, string>();
+  readonly #origins = new Map<Flow, Origin>();
+  /** The sources that move stream time. */
+  readonly #timedOrigins: readonly Origin[];
+  /** By topic: the sources that say what time its records have. */
+  readonly #timeGivers: ReadonlyMap<string, readonly Origin[]>;
   // These three are in the order of the graph: what a node lets go reaches later nodes before their turn.
   readonly #stages = [newStage()];
   readonly #onWallClock: ((now: number) => void)[] = [];
@@ -97,6 +101,12 @@ export class Topology {
     for (const { operator } of this.#timed)
       for (const [at, input] of operator.inputs.entries())
         if (at !== operator.silentInput) this.#timed.add(input);
+    this.#timedOrigins = [...this.#origins].flatMap(([node, origin]) =>
+      this.#timed.has(node) && node.placement !== "all" ? origin : [],
+    );
+    const ordering = [...this.#origins.values()].filter(({ timeOf }) => timeOf);
+    const byTopic = (origins: readonly Origin[]) => Map.groupBy(origins, ({ topic }) => topic);
+    this.#timeGivers = new Map([...byTopic(ordering), ...byTopic(this.#timedOrigins)]);
   }
 
   /** The topics to read: those of the sources, and repartition topics. */
@@ -109,9 +119,20 @@ export class Topology {
    * today must not close the windows of last week's orders.
    */
   get timedTopics(): string[] {
-    return [...this.#sourceTopics].flatMap(([node, topic]) =>
-      this.#timed.has(node) && node.placement !== "all" ? [topic] : [],
-    );
+    return this.#timedOrigins.map(({ topic }) => topic);
+  }
+
+  /**
+   * What a record counts for in stream time and in the order of inputs, ms; -1: nothing. Of several sources of its topic, those
+   * that move stream time decide, and the lowest: a later time would close the other's windows. Throws what a decoder throws.
+   */
+  timeOf(record: InputRecord): number {
+    const givers = this.#timeGivers.get(record.topic);
+    if (givers === undefined) return record.timestamp;
+    let lowest = Infinity;
+    for (const { timeOf } of givers)
+      lowest = Math.min(lowest, timeOf?.(record) ?? record.timestamp);
+    return lowest;
   }
 
   /** Whether `advance()` has anything to move. */
@@ -235,9 +256,10 @@ export class Topology {
       onWallClock: (call) => this.#onWallClock.push(call),
       isInStep: () => this.#isInStep,
       late: () => this.#late++,
-      read: (topic, read) => {
+      read: (origin, read) => {
+        const { topic } = origin;
         this.#readers.set(topic, [...(this.#readers.get(topic) ?? []), read]);
-        if (operator.inputs.length === 0) this.#sourceTopics.set(node, topic);
+        if (operator.inputs.length === 0) this.#origins.set(node, origin);
       },
       write: (record) => {
         check?.(record);

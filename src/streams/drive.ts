@@ -179,9 +179,8 @@ export class Driver {
       offset: this.#offset++,
       headers: written.headers ?? [],
     };
-    const source = this.#app.graph.sources.find((one) => one.topic === record.topic && one.timeOf);
     if (this.#options.time !== "highest" && this.#topology.timedTopics.includes(record.topic))
-      this.#topology.advance(source?.timeOf?.(record) ?? record.timestamp);
+      this.#topology.advance(this.#topology.timeOf(record));
     this.#topology.process(record);
   }
 }

@@ -112,7 +112,7 @@ export class Table<K, V> {
     const flow = map(
       emit(this.pipe.flow, { when: changes }),
       (change, send) => send(withWholeKey(change, undefined)),
-      { name, kind: "toStream", rekeys: this.#hasWindows },
+      { name, kind: "toStream", rekeys: this.#hasWindows, closing: null },
     );
     return new Stream({ ...this.pipe, flow });
   }

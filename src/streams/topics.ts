@@ -13,7 +13,7 @@ export interface ReadOptions<K, V> extends Named {
   readonly key?: Serde<K>;
   /** Default `json()`. */
   readonly value?: Serde<V>;
-  /** When it happened, in whole ms since the Unix epoch. Default, and for tombstones: the record's timestamp. */
+  /** When it happened, in whole ms since the Unix epoch. Default: the record's timestamp. A tombstone keeps that, and moves no stream time. */
   readonly time?: (value: V, key: K | null) => number;
 }
 
@@ -67,7 +67,7 @@ export class Topics {
       topic,
       global,
       decode,
-      timeOf: time && ((record) => decode(record).time),
+      timeOf: time && ((record) => toldTimeOf(decode(record))),
       ...(framed.length > 0 && {
         async prepare(records, registry) {
           const all = (part: RecordPart) =>
@@ -112,6 +112,9 @@ export class Topics {
     });
   }
 }
+
+/** A tombstone's timestamp may be today's among last year's events, and would close their windows. */
+const toldTimeOf = ({ after, time }: Change): number => (after === undefined ? -1 : time);
 
 /** Other serdes may pass bytes on as they are, which then need the header with their schema's id. */
 const framedParts = (serdes: Serdes) => recordParts.filter((part) => serdes[part].schemas);

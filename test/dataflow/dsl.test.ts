@@ -51,6 +51,41 @@ describe("streams", () => {
     );
   });
 
+  test.each([{}, { tombstones: true }])(
+    "a tombstone's timestamp closes no window: %j",
+    (options) => {
+      const built = app("times");
+      const times = built.stream("in", { ...options, value: json<number>(), time: (at) => at });
+      times.groupByKey().window({ size: 10, grace: 0 }).count().to("out");
+      const driver = drive(built)
+        .pipe("in", null, { key: "a", time: 500 })
+        .pipe("in", 1, { key: "a" });
+      expect([valuesOf(driver), driver.late]).toEqual([[1], 0]);
+    },
+  );
+
+  test("of a topic that is read twice, the lowest time that reaches a window moves stream time", () => {
+    const built = app("times");
+    const by = (time: (at: number) => number) =>
+      built.stream("in", { value: json<number>(), time });
+    const counted = (stream: Stream<string | null, number>) =>
+      stream.groupByKey().window({ size: 10, grace: 0 }).count().suppress();
+    by(() => 0).to("copy");
+    counted(by((at) => at + 500)).to("later");
+    counted(by((at) => at)).to("out");
+    const driver = drive(built);
+    for (const at of [1, 2, 10]) driver.pipe("in", at, { key: "a" });
+    expect([valuesOf(driver), driver.late]).toEqual([[2], 0]);
+  });
+
+  test("a table that is made from a windowed one's stream has no windows", () => {
+    const { built, orders } = shop();
+    const table = orders.groupByKey().window({ size: 10, grace: 0 }).count().toStream().toTable();
+    table.to("out");
+    expect(built.graph.sinks).toMatchObject([{ isCompacted: true }]);
+    expect(() => table.suppress()).toThrow("it must have windows");
+  });
+
   test("a join by another key keeps the record's own", () => {
     const { built, orders } = shop();
     const names = built.table("countries", { value: json<string>() });

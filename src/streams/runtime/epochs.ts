@@ -92,6 +92,7 @@ export class Epochs {
       ...options,
       topics,
       timedTopics,
+      timeOf: (record) => this.#topology.timeOf(record),
       positions: start.inputs,
       from(topic) {
         if (start.awaited?.includes(topic)) return "earliest";

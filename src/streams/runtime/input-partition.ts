@@ -14,7 +14,13 @@ export const recordOverheadBytes = 200;
 export interface TimedRecord extends InputRecord {
   /** What it counts for in stream time, ms; -1: nothing. */
   time: number;
+  /** The time by which it is ordered among other partitions' records: `time`, but see rankTombstones(). */
+  rank: number;
 }
+
+/** Of a topic whose times lie in the values. */
+export const isUntimedTombstone = ({ value, time }: TimedRecord): boolean =>
+  value === null && time < 0;
 
 interface Start {
   readonly offset: number;
@@ -76,7 +82,7 @@ export class InputPartition {
   /** Its head comes before the other's: it is read again, or has the lower time. Both have one. */
   precedes(other: InputPartition): boolean {
     if (other.head!.offset < other.againEnd) return false;
-    return this.head!.offset < this.againEnd || this.head!.time < other.head!.time;
+    return this.head!.offset < this.againEnd || this.head!.rank < other.head!.rank;
   }
 
   /** `now`: monotonic ms. It was not read while it had a queue, so that time was no silence. */
@@ -90,10 +96,16 @@ export class InputPartition {
 
   /** Answers may overlap, and overtake each other. */
   receive(records: readonly TimedRecord[], bounds: Bounds, at: Arrival): void {
-    const { nextOffset, highWatermark, lastStableOffset = highWatermark } = bounds;
+    const { highWatermark, lastStableOffset = highWatermark } = bounds;
+    let { nextOffset } = bounds;
     if (nextOffset < this.readOffset) return;
     const fresh = records.filter(({ offset }) => offset >= this.readOffset);
+    // Tombstones at the end of a page are read again, with the record that ranks them.
+    const kept = fresh.findLastIndex((record) => !isUntimedTombstone(record)) + 1;
+    if (nextOffset < lastStableOffset && kept > 0 && kept < fresh.length)
+      nextOffset = fresh.splice(kept)[0].offset;
     if (fresh.length > 0) {
+      rankTombstones(fresh);
       this.#queue = [...this.#queue.slice(this.#taken), ...fresh];
       [this.head, this.#taken] = [this.#queue[0], 0];
       this.queuedBytes = this.#queue.reduce((sum, record) => sum + bytesOf(record), 0);
@@ -177,6 +189,15 @@ export class PartitionGroup {
       else lowest = Math.min(lowest, time);
     }
     return (this.#times = { now, lowest, highest, isAnyIdle });
+  }
+}
+
+/** One happened by its timestamp, and before the record behind it: in a backfill its timestamp alone would hold all of those back. */
+function rankTombstones(records: readonly TimedRecord[]): void {
+  for (let at = records.length - 1, next = Infinity; at >= 0; at--) {
+    const record = records[at];
+    if (isUntimedTombstone(record)) record.rank = Math.min(record.rank, next);
+    else if (record.time >= 0) next = record.time;
   }
 }
 

@@ -364,7 +364,17 @@ function troubleOf(
 function timedOf(topic: string, record: ReadRecord): TimedRecord {
   const { partition, offset, timestamp, key, headers } = record;
   const value = record.toJSON().value ?? record.value;
-  return { topic, partition, offset, timestamp, key, value, headers, time: timestamp };
+  return {
+    topic,
+    partition,
+    offset,
+    timestamp,
+    key,
+    value,
+    headers,
+    time: timestamp,
+    rank: timestamp,
+  };
 }
 
 interface How {

@@ -6,14 +6,14 @@
 
 import type { Client } from "../../../edge/client/client.ts";
 import type { Graph } from "../../dataflow/graph.ts";
-import type { Registry, Source } from "../../dataflow/ports.ts";
+import type { InputRecord } from "../../dataflow/ports.ts";
 import type { World } from "../../world.ts";
 import type { Positions } from "./changelog-format.ts";
 import {
   idleMs,
+  isUntimedTombstone,
   type InputPartition,
   type PartitionGroup,
-  type TimedRecord,
 } from "./input-partition.ts";
 import { InputTopic, type Surroundings } from "./input-topic.ts";
 import { registryOf } from "./registry-calls.ts";
@@ -31,6 +31,8 @@ export interface InputsOptions {
   readonly topics: readonly string[];
   /** Those whose records move stream time. */
   readonly timedTopics: readonly string[];
+  /** See Topology.timeOf(). */
+  readonly timeOf: (record: InputRecord) => number;
   readonly positions: Positions;
   /** Topics whose state was not kept: what lies before their positions is read again, before any other input. */
   readonly readAgain?: readonly string[] | undefined;
@@ -191,7 +193,7 @@ export class Inputs {
   }
 
   #topicOf(name: string, around: Surroundings): InputTopic {
-    const { graph, positions, from, shard, shards, client, signal, world } = this.#options;
+    const { graph, positions, from, shard, shards, client, signal } = this.#options;
     const sources = graph.sources.filter(({ topic }) => topic === name);
     const isGlobal = sources.some(({ global }) => global);
     const registry = registryOf(client, signal);
@@ -203,35 +205,30 @@ export class Inputs {
         readsAgain: this.#options.readAgain?.includes(name) === true,
         needsFirstEnds: this.#options.until === "end",
         isOwn: (partition) => isGlobal || partition % shards === shard,
-        prepare: (records) =>
-          prepare(records, { sources, registry, timeMax: world.now() + aheadMsMax }),
+        prepare: async (records) => {
+          for (const source of sources) await source.prepare?.(records, registry);
+          const timeMax = this.#options.world.now() + aheadMsMax;
+          for (const record of records) {
+            // By its timestamp a mark would wait for a whole backlog of the sources.
+            const time = sources.length === 0 && isMark(record) ? 0 : this.#timeOf(record);
+            record.time = record.rank = time <= timeMax ? time : -1;
+            if (isUntimedTombstone(record) && record.timestamp <= timeMax)
+              record.rank = record.timestamp;
+          }
+        },
       },
       around,
     );
     if (isGlobal) this.#globals.add(topic);
     return topic;
   }
-}
 
-async function prepare(
-  records: readonly TimedRecord[],
-  {
-    sources,
-    registry,
-    timeMax,
-  }: { sources: readonly Source<unknown>[]; registry: Registry; timeMax: number },
-): Promise<void> {
-  for (const source of sources) await source.prepare?.(records, registry);
-  const timeOf = sources.find((source) => source.timeOf !== undefined)?.timeOf;
-  for (const record of records) {
-    // By its timestamp it would wait for a whole backlog of the sources.
-    if (sources.length === 0 && isMark(record)) record.time = 0;
+  #timeOf(record: InputRecord): number {
     try {
-      if (timeOf !== undefined) record.time = timeOf(record);
+      return this.#options.timeOf(record);
     } catch {
       // It fails again when it is processed, where `onError` decides.
-      record.time = -1;
+      return -1;
     }
-    if (!(record.time <= timeMax)) record.time = -1;
   }
 }

@@ -23,6 +23,7 @@ async function scripted() {
     graph: new Graph(),
     topics: ["in"],
     timedTopics: ["in"],
+    timeOf: ({ timestamp }) => timestamp,
     positions: {},
     from: () => "earliest",
     shard: 0,

@@ -142,7 +142,15 @@ test.each([
 ])("the mark %s, which no shard can have sent, is passed over", (text) => {
   const marks = new ShardMarks({ shard: 0, shards: 2, topics: ["between"], heard: undefined });
   const before = structuredClone(marks.heard);
-  const record = { topic: "between", partition: 0, offset: 0, timestamp: 0, time: 0, key: null };
+  const record = {
+    topic: "between",
+    partition: 0,
+    offset: 0,
+    timestamp: 0,
+    time: 0,
+    rank: 0,
+    key: null,
+  };
   expect(marks.hear({ ...record, value: null, headers: [["rivulet.mark", text]] })).toBe(true);
   expect(marks.advance({ time: 1, isIdle: false })).toEqual([-1, -1]);
   expect(marks.heard).toEqual(before);

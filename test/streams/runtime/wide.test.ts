@@ -56,6 +56,7 @@ async function inputsOf(of: {
     graph: new Graph(),
     topics: ["in"],
     timedTopics: ["in"],
+    timeOf: ({ timestamp }) => timestamp,
     positions: {},
     from: () => "earliest",
     shard: 0,
