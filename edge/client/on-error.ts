@@ -10,3 +10,12 @@ export function tellError<Of>(
   const telling = new Promise((resolve) => resolve(options.onError!(fault, record)));
   telling.catch((thrown: unknown) => console.error(thrown, fault));
 }
+
+/** What a handler has thrown, for the node to keep. It may be anything, also what has no text. */
+export function textOf(thrown: unknown): string {
+  try {
+    return String(thrown);
+  } catch {
+    return "a value that has no text";
+  }
+}

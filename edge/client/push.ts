@@ -12,7 +12,7 @@ import { fromBase64 } from "./base64.ts";
 import { verifiesHmac, wallClock } from "./environment.ts";
 import { withJsonAsText } from "./json-as-text.ts";
 import { GroupRecord, type GroupRecordJson } from "./group-record.ts";
-import { tellError } from "./on-error.ts";
+import { tellError, textOf } from "./on-error.ts";
 
 export type { GroupRecord };
 
@@ -60,7 +60,7 @@ export function handler<Context extends unknown[]>(
         ack.push({ topic, partition, offset });
       } catch (thrown) {
         if (ordered === "partition") stopped.add(`${topic}/${partition}`);
-        error ??= String(thrown).slice(0, 1_000);
+        error ??= textOf(thrown).slice(0, 1_000);
         tellError(options, thrown, record);
       }
     }

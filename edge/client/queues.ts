@@ -9,7 +9,7 @@ import type { Client } from "./client.ts";
 import { defaultEnvironment as environment, pause } from "./environment.ts";
 import type { RivuletError } from "./errors.ts";
 import { HeldLeases, LeasedRecord, type LeasedRecordJson } from "./held-leases.ts";
-import { tellError } from "./on-error.ts";
+import { tellError, textOf } from "./on-error.ts";
 import { refuseUnknown } from "./options.ts";
 import { decoding } from "./reading.ts";
 
@@ -241,7 +241,7 @@ class Worker {
       const reason = record.rejection;
       this.#held.settle(record, reason === null ? null : { reject: true, reason });
     } catch (thrown) {
-      this.#held.settle(record, { delayMs: this.#delayMs(record), reason: String(thrown) });
+      this.#held.settle(record, { delayMs: this.#delayMs(record), reason: textOf(thrown) });
       tellError(this.#options, thrown, record);
     }
   }

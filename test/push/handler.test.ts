@@ -61,6 +61,13 @@ test.each([
   expect([answer.status, await answer.json()]).toEqual([207, { error: "Error: bad", ack }]);
 });
 
+test("a thrown value that has no text costs no acknowledgement", async () => {
+  const fail = ({ offset }: { offset: number }) =>
+    offset === 1 && Promise.reject(Object.create(null));
+  const receive = handler(secret, fail, { onError: () => undefined });
+  expect((await receive(signed({ ordered: "none", records }))).status).toBe(207);
+});
+
 test.each([
   ["throws", (): unknown => JSON.parse("down")],
   ["rejects", () => Promise.reject(new Error("down"))],
