@@ -154,8 +154,8 @@ function isDamaged(pem: string | undefined): boolean {
   const begin = "-----BEGIN";
   const lastLine = pem.slice(pem.lastIndexOf("\n") + 1);
   if (lastLine !== "" && begin.startsWith(lastLine)) return true;
-  const [, ...blocks] = pem.split(begin);
-  if (!blocks.every((block) => /-----END [^-]+-----/.test(block))) return true;
+  const [head, ...ends] = pem.split(begin).map((part) => part.match(/-----END [^-]+-----/g) ?? []);
+  if (head.length > 0 || ends.some(({ length }) => length !== 1)) return true;
   try {
     certificatesIn(pem);
     return false;

@@ -101,7 +101,7 @@ test.each(["ca", "clientCa"] as const)(
     writeFileSync(path, first + other);
     const files = new CertificateFiles({ [part]: path });
     const withoutLine = first.split("\n").toSpliced(3, 1).join("\n");
-    for (const damaged of [withoutLine, `${first.slice(0, 200)}\n`]) {
+    for (const damaged of [withoutLine, first.slice(1), `${first.slice(0, 200)}\n`]) {
       writeFileSync(path, first + damaged + other);
       files.reload(Date.now(), silentLog);
       expect(files[part]).toBe(first + other);
