@@ -4,6 +4,7 @@
 // (verbs.ts) and everything behind them.
 
 import type { Refusal } from "../errors.ts";
+import { plural } from "../plural.ts";
 import { AtomicCommits } from "./atomic/atomic-commits.ts";
 import type { AtomicVerbs } from "./atomic/atomic.ts";
 import type { SlabPool } from "../bytes/slab.ts";
@@ -424,7 +425,7 @@ function damageWarning(journal: Journal, logs: PartitionLogs, nodeId: number): r
   const [{ logId, baseOffset, detail }] = damaged;
   const at = baseOffset === null ? "" : `, at offset ${baseOffset}`;
   return [
-    `stored data of ${damaged.length} partitions are damaged on this node, the first is ${logs.nameOf(logId!)}${at}: ${detail}`,
+    `stored data of ${plural(damaged.length, "partition")} are damaged on this node, the first is ${logs.nameOf(logId!)}${at}: ${detail}`,
     ...lost,
   ];
 }

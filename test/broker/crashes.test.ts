@@ -163,7 +163,7 @@ test("a damaged row is named, never served, and what is whole around it is", asy
   expect(await values(1, 0)).toEqual(["other"]);
   expect(after.warnings()).toEqual([
     expect.stringMatching(
-      /^stored data of 1 partitions are damaged on this node, the first is t-0, at offset 2:/,
+      /^stored data of 1 partition are damaged on this node, the first is t-0, at offset 2:/,
     ),
   ]);
   expect(await after.records.produce(produce("t", batchOf("e")))).toMatchObject([

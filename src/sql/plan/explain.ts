@@ -49,7 +49,7 @@ export function explainPlan(plan: Plan, context: Planning): ExplainPlan {
       });
       const end = plan.untilEnd ? "at the end of the topic" : "when it is closed";
       const lines = [
-        `A ${plan.untilEnd ? "pull" : "push"} query: begins at the ${plan.query.from} records, and ends ${plan.limit === undefined ? end : `after ${plan.limit} rows`}.`,
+        `A ${plan.untilEnd ? "pull" : "push"} query: begins at the ${plan.query.from} records, and ends ${plan.limit === undefined ? end : `after ${plural(plan.limit, "row")}`}.`,
         ...indented(describeSteps(step)),
         ...columnLines(
           outputs,

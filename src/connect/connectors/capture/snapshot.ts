@@ -2,6 +2,7 @@
 // by their keys. So one table's name and one key say which rows are in the log (see capture.ts).
 
 import { Buffer } from "node:buffer";
+import { plural } from "../../../plural.ts";
 import type { Position, SourceBatch, SourceContext } from "../../plugin.ts";
 import { Batch } from "./batch.ts";
 import type { SnapshotMark } from "./envelope.ts";
@@ -80,7 +81,7 @@ export async function* readSnapshot(
   }
   held?.table.add(batch, held.row, "last");
   context.report({ snapshot: null });
-  context.log("info", `The snapshot has ended after ${count} rows`);
+  context.log("info", `The snapshot has ended after ${plural(count, "row")}`);
   yield { records: batch.take(), offset: position };
 }
 

@@ -5,6 +5,7 @@
 import { createHash } from "node:crypto";
 import type { TopicView } from "../../../../../src/broker/broker.ts";
 import { encodeUtf8, ownText } from "../../../../../src/bytes/unicode.ts";
+import { clipped } from "../../../../../src/clipped.ts";
 import { faultOf, granted } from "../../../../../src/errors.ts";
 import { limits } from "../../../../../src/limits.ts";
 import { recordParts, withoutIds, type RecordPart } from "../../../../../src/records/schema-id.ts";
@@ -75,8 +76,7 @@ export interface Report {
 
 export function failureOf(thrown: unknown): Report & { readonly message: string } {
   const { error_code, message } = errorOf(thrown, "v3");
-  if (message.length <= messageCharsMax) return { error_code, message };
-  return { error_code, message: ownText(`${message.slice(0, messageCharsMax).toWellFormed()}...`) };
+  return { error_code, message: ownText(clipped(message, messageCharsMax)) };
 }
 
 export class RecordWriter {
