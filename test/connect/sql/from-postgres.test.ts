@@ -151,6 +151,17 @@ test.each([
 });
 
 test.each([
+  ["0044-03-15 10:00:00.000001+00 BC", "0044-03-15T10:00:00.000001Z BC"],
+  ["0001-02-29 10:00:00+00 BC", "0001-02-29T10:00:00.000000Z BC"],
+  ["0001-01-01 10:00:00+00", "0001-01-01T10:00:00.000000Z"],
+  ["12000-01-01 00:00:00+00", "12000-01-01T00:00:00.000000Z"],
+  ["-infinity", "-infinity"],
+])("the timestamptz %s is written as PostgreSQL reads it", (text, cell) => {
+  const type = columnType(source.config, typeOf("timestamptz"))!;
+  expect(cellOf({ hasEras: true } as Dialect, type.schema, type.convert(text))).toBe(cell);
+});
+
+test.each([
   ["00:00:08.2", 8_200_000],
   ["-00:00:01.000001", -1_000_001],
   ["200000 days 00:00:00.000001", 17_280_000_000_000_001n],

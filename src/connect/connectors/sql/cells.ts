@@ -32,6 +32,7 @@ export function cellOf(dialect: Dialect, schema: Schema | undefined, value: unkn
   if (meaning?.kind === "time") return timeText(BigInt(value as number), meaning.digits);
   if (meaning?.kind === "timestamp") return timestampText(BigInt(value as number), meaning.digits);
   if (meaning?.kind === "zoned timestamp" && dialect.lacksZones) return inUtc(value as string);
+  if (meaning?.kind === "zoned timestamp" && dialect.hasEras) return withEra(value as string);
   // MySQL takes "0" for the year 2000.
   if (value === 0 && schema?.name === "io.debezium.time.Year") return "0000";
   if (typeof value !== "object" || value instanceof Uint8Array) return value as Cell;
@@ -78,6 +79,14 @@ function timestampText(units: bigint, digits: number): string {
   const time = ((units % day) + day) % day;
   const [date, era = ""] = dateText(Number((units - time) / day)).split(/(?= BC)/);
   return `${date} ${timeText(time, digits)}${era}`;
+}
+
+function withEra(text: string): string {
+  return text.replace(/^([+-]\d{4,}|0000)(-.*)/, (_, year: string, rest: string) =>
+    Number(year) > 0
+      ? year.slice(1) + rest
+      : `${String(1 - Number(year)).padStart(4, "0")}${rest} BC`,
+  );
 }
 
 function inUtc(text: string): string {

@@ -71,6 +71,8 @@ export interface Dialect {
   readonly hasArrays: boolean;
   /** It has no type for a time with an offset, and is given the time in UTC. */
   readonly lacksZones?: boolean;
+  /** It reads no year 0 and none with a sign, as ISO 8601 has them, but "BC". */
+  readonly hasEras?: boolean;
   /** It puts 1.5 into a column of integers as 2, without a word. */
   readonly roundsFractions?: boolean;
   /** Behind an INSERT: what happens to a row of the same key. The names are quoted; without `others`, nothing. */

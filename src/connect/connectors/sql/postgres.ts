@@ -40,6 +40,7 @@ const dialect: Omit<Dialect, "begin"> = {
   decimalType: (precision, scale) =>
     precision === null ? "NUMERIC" : `NUMERIC(${precision}, ${scale})`,
   hasArrays: true,
+  hasEras: true,
   onConflict: onConflictOfPostgres,
   tables: `SELECT table_schema, table_name, (table_schema = ANY (current_schemas(false)))::int, table_type
     FROM information_schema.tables WHERE table_schema NOT IN ('pg_catalog', 'information_schema')`,
