@@ -245,3 +245,22 @@ test("a stored query with a literal beyond its DECIMAL runs, is explained and is
   await sandbox.run("CREATE OR REPLACE VIEW next AS SELECT * FROM out;".repeat(2));
   expect(await outOf(sandbox)).toEqual(["[5.00]"]);
 });
+
+const sumsAbove = (min: number): string =>
+  `CREATE OR REPLACE VIEW sums AS SELECT a, SUM(v) AS n FROM s WHERE v > ${min} GROUP BY a;`;
+
+test("replacing a view names the queries that go on with its former SELECT", async () => {
+  const sandbox = await after(`${sumsAbove(5)}
+    CREATE VIEW next AS SELECT * FROM sums;
+    CREATE VIEW out AS SELECT SUM(n) AS n FROM next;`);
+  const [id, ...readers] = sandbox.catalogue.queries.keys();
+  const plain = `Created query with ID ${id}`;
+  expect(await sandbox.run(sumsAbove(5) + sumsAbove(0))).toMatchObject([
+    { message: plain },
+    {
+      message: `${plain}. These go on with an earlier SELECT of SUMS, until you drop them and create them again: ${readers.join(", ")}`,
+    },
+  ]);
+  await sandbox.run("INSERT INTO s VALUES (0, 0, 1), (0, 0, 10);");
+  expect(await outOf(sandbox)).toEqual(["[10]"]);
+});

@@ -22,7 +22,13 @@ import { change, putQuery, putSource } from "./change.ts";
 import { columnsText } from "./describe-steps.ts";
 import { spanOf } from "./grouping.ts";
 import { invalid, readProperties, setting, startOf, type With } from "./properties.ts";
-import { checkName, checkUpgrade, inheritance, replacedQuery } from "./replace.ts";
+import {
+  checkName,
+  checkUpgrade,
+  inheritance,
+  outdatedReadersNote,
+  replacedQuery,
+} from "./replace.ts";
 import { topicResult, viewResult, type Result } from "./result.ts";
 import { analyse, type Dialect, type Output } from "./select.ts";
 import { inputsOf, readsOf, sourcesOf, type Step } from "./steps.ts";
@@ -89,7 +95,7 @@ export async function createAs(statement: CreateAs, context: Planning): Promise<
   const note =
     replaced === undefined && needs.createTopics?.length === 0
       ? `. The topic ${sink.topic?.name} existed: who reads ${printName(name)} from its start gets what that held, too`
-      : "";
+      : outdatedReadersNote(sink, context.catalogue);
   return change(`Created query with ID ${query.id}${note}`, {
     changes: [putSource(sink), putQuery(query)],
     ...needs,

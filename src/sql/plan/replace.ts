@@ -111,6 +111,18 @@ export function inheritance(
   return { id: replaced.id, ...(isRefiltered && { isRefiltered }) };
 }
 
+/** The end of the answer to a view's replacement, or nothing. Its readers compute it themselves, as it was when they were planned. */
+export function outdatedReadersNote({ name, definition }: Source, { queries }: Catalogue): string {
+  const isOutdated = (read: Source): boolean =>
+    read.name === name && read.definition?.select !== definition?.select;
+  const ids = [...queries.values()]
+    .filter(({ reads }) => reads.some(isOutdated))
+    .map(({ id }) => id);
+  return ids.length === 0
+    ? ""
+    : `. These go on with an earlier SELECT of ${printName(name)}, until you drop them and create them again: ${ids.join(", ")}`;
+}
+
 function stateOf(top: Step): unknown[] {
   return stepsOf(top).flatMap((step): unknown[] => {
     if (step.kind === "read") return [step.source.name];
