@@ -83,6 +83,15 @@ describe("a row comes back as it was written", () => {
     },
   );
 
+  test.each(["AVRO", "PROTOBUF", "PROTOBUF_NOSR", "DELIMITED"] as const)(
+    "in %s, but for half of an emoji, which becomes U+FFFD",
+    (name) => {
+      const format = formatOf(specOf(name, "A STRING, B STRING"));
+      const row = ["😀\ud83d", "\\ud83d \\\ude00"];
+      expect(format.decode(format.encode(row))).toEqual(["😀\ufffd", "\\ud83d \\\ufffd"]);
+    },
+  );
+
   test.each([
     [undefined, [0, ""]],
     ["OPTIONAL", [null, null]],
@@ -95,6 +104,8 @@ describe("a row comes back as it was written", () => {
 
 test.each([
   [specOf("JSON", "K DOUBLE", { isKey: true }), [1], "1.0"],
+  [specOf("JSON", "K STRING", { isKey: true }), ["\ud83d"], '"\ufffd"'],
+  [specOf("JSON_SR", "K STRING", { isKey: true }), ["\ud83d"], '\0\0\0\0\x07"\ufffd"'],
   [specOf("JSON", "K STRING, N INT", { isKey: true }), ["a", null], '{"K":"a","N":null}'],
   [
     specOf("DELIMITED", "A INT, B INT, C STRING", { delimiter: "TAB" }),

@@ -237,7 +237,7 @@ function codecOf(spec: FormatSpec, schemas: Schemas | undefined): RowCodec {
   if (name === "KAFKA") return kafka(columns);
   const codec =
     name === "JSON"
-      ? json(typeOf(spec))
+      ? json(spec)
       : name === "PROTOBUF_NOSR"
         ? unframed(spec)
         : framed(spec, schemas);
@@ -252,7 +252,8 @@ function codecOf(spec: FormatSpec, schemas: Schemas | undefined): RowCodec {
   };
 }
 
-function json(type: SqlType): ValueCodec<string> {
+function json(spec: FormatSpec): ValueCodec<string> {
+  const type = typeOf(spec);
   const [read, write] = [jsonTextReader(type), jsonTextWriter(type)];
   return {
     read(bytes) {
@@ -262,7 +263,7 @@ function json(type: SqlType): ValueCodec<string> {
       const text = textOfBytes(bytes);
       return read(text.startsWith("\ufeff") ? text.slice(1) : text);
     },
-    write,
+    write: spec.isKey ? (value) => wellFormed(write(value)) : write,
   };
 }
 
@@ -288,10 +289,18 @@ function schemaCodec(language: Language, source: SchemaSource, spec: FormatSpec)
       const text = write(value);
       const plain: unknown = /\d[.E]|\d{16}/.test(text) ? parseExact(text) : parseAnyNames(text);
       const shaped = JSON.stringify(fromPlain(shape, mayBeFiner ? markTimes(plain, type) : plain));
-      return isUnchecked ? bytesOfText(shaped) : codec.encode(shaped);
+      const whole = language === jsonSchema && !spec.isKey ? shaped : wellFormed(shaped);
+      return isUnchecked ? bytesOfText(whole) : codec.encode(whole);
     },
   };
 }
+
+/**
+ * Of JSON.stringify(), which escapes half of a surrogate pair, as SUBSTRING leaves it of an emoji. Avro and Protobuf would refuse
+ * that row for ever. And in a query's state all halves are one key, which must not be several in its topic.
+ */
+const wellFormed = (text: string): string =>
+  text.replaceAll(/\\(?:\\|(ud[89a-f]..))/g, (all, half?: string) => (half ? "\ufffd" : all));
 
 /** The codec's first byte says that it is the schema's first message. */
 function unframed(spec: FormatSpec): ValueCodec {
