@@ -23,9 +23,9 @@ export type Slot = { readonly type: SqlType } & (
 export interface Scope {
   /**
    * Asked first for every node but a lambda's parameter: answers for columns, and for whatever else the row holds
-   * already, as an aggregate. May throw SqlError.
+   * already, as an aggregate. `hidden`: the parameters of the lambdas around it. May throw SqlError.
    */
-  slotOf(node: Expression): Slot | undefined;
+  slotOf(node: Expression, hidden?: readonly string[]): Slot | undefined;
   /** Default: those that are built in. */
   readonly functions?: Functions;
   /** The processing log. */

@@ -165,7 +165,7 @@ export class Generator {
     const parameter =
       node.kind === "column" && node.source === undefined && this.#parameters.get(node.name);
     if (parameter) return parameter;
-    const slot = this.#scope.slotOf(node);
+    const slot = this.#scope.slotOf(node, [...this.#parameters.keys()]);
     if (slot === undefined) return undefined;
     if ("read" in slot)
       return { text: `${this.program.bind(slot.read)}()`, type: slot.type, mayThrow: true };

@@ -88,6 +88,10 @@ export function rewrite(
   return replace(node) ?? mapParts(node, (part) => rewrite(part, replace));
 }
 
+/** Whether it is one of these parameters of lambdas, which go before columns of their names. */
+export const isParameterOf = (node: Expression, parameters: readonly string[]): boolean =>
+  node.kind === "column" && node.source === undefined && parameters.includes(node.name);
+
 /** It may give something else when it is asked again, as RANDOM() and UNIX_TIMESTAMP() do. */
 export const isVolatile = (node: Expression): boolean =>
   node.kind === "call" && node.args.length === 0 && node.name !== "COUNT" && node.name !== "PI";

@@ -7,7 +7,7 @@ import { printExpression } from "../printer.ts";
 import type { Call, Expression } from "../syntax.ts";
 import { BOOLEAN, type Row, type SqlType, type Value } from "../types.ts";
 import { fingerprint, identityOf } from "../values.ts";
-import { rewrite } from "../walk.ts";
+import { isParameterOf, nodesOf, rewrite } from "../walk.ts";
 import type { Frame } from "./frame.ts";
 
 interface Column {
@@ -45,7 +45,9 @@ export class Groups {
   }
 
   /** Of an aggregate, or of what is grouped by. Throws SqlError (invalid_statement) for any other column of the SELECT. */
-  slotOf(node: Expression): Slot | undefined {
+  slotOf(node: Expression, hidden: readonly string[]): Slot | undefined {
+    if (hidden.length > 0 && nodesOf(node).some((part) => isParameterOf(part, hidden)))
+      return undefined;
     // A literal stays one though it is grouped by: only literals take the type beside them.
     if ("text" in node || "value" in node || node.kind === "null") return undefined;
     const spelling = this.#spelling(node);
@@ -92,9 +94,9 @@ export class Groups {
 
   #add({ distinct, ...call }: Call): Slot {
     const named: Expression[] = [];
-    const slotOf = (node: Expression) => {
+    const slotOf: Scope["slotOf"] = (node, hidden) => {
       if (node.kind === "column" || "query" in node) named.push(node);
-      return this.#scope.slotOf(node);
+      return this.#scope.slotOf(node, hidden);
     };
     const aggregate = compileAggregate(call, { ...this.#scope, slotOf });
     // In standard SQL it would be an aggregate of that outer SELECT.

@@ -15,7 +15,7 @@ import type {
   SelectItem,
 } from "../syntax.ts";
 import { STRING, typeText, type Row } from "../types.ts";
-import { nodesOf, rewrite } from "../walk.ts";
+import { isParameterOf, nodesOf, rewrite } from "../walk.ts";
 import { sortsAsCells } from "./bounds.ts";
 import { Frame, viewInput, type Input, type Selection } from "./frame.ts";
 import { rowsOf } from "./from.ts";
@@ -159,14 +159,29 @@ function scopeOf(frame: Frame, context: Context, groups?: Groups): Scope {
     functions,
     log,
     properties,
-    slotOf(node) {
-      const grouped = groups?.slotOf(node);
+    slotOf(node, hidden = []) {
+      const grouped = groups?.slotOf(node, hidden);
       if (grouped !== undefined) return grouped;
-      if ("query" in node) return subquerySlot(node, { frame, scope, context });
+      if ("query" in node)
+        return subquerySlot(node, { frame, scope: without(hidden, scope), context });
       return node.kind === "column" ? frame.slotOf(node) : undefined;
     },
   };
   return scope;
+}
+
+/** A subquery is compiled apart from the lambdas around it, and would take a column for their parameter. */
+function without(hidden: readonly string[], scope: Scope): Scope {
+  return {
+    ...scope,
+    slotOf(node, inner = []) {
+      if (!isParameterOf(node, hidden)) return scope.slotOf(node, [...hidden, ...inner]);
+      return fail(
+        "unsupported",
+        `${printExpression(node)} is the argument of a lambda, which neither a subquery nor its IN can use`,
+      );
+    },
+  };
 }
 
 /** Names are ksqlDB's: in a join `*` puts each source before its columns; what has no name is KSQL_COL_0, 1, ... */
