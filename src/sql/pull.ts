@@ -103,11 +103,12 @@ export class Pulls {
     if (this.#isClosed) throw stoppingFault();
     limits.signal?.throwIfAborted();
     // What a reader of views hands out may hold more than can be sent.
-    const plain = tables.map(({ name, path, table, columns, indexes, asOf }) => ({
+    const plain = tables.map(({ name, path, table, columns, lacksColumns, indexes, asOf }) => ({
       name,
       path,
       table,
       columns,
+      lacksColumns,
       indexes,
       asOf,
     }));

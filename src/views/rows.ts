@@ -27,7 +27,7 @@ export class TooNarrow extends Error {
   override readonly name = "TooNarrow";
 }
 
-/** Further members of inferred rows are in their JSON alone. */
+/** Further members of rows are in their JSON alone. */
 export const columnsMax = 500;
 /** So are those with longer names: each transaction writes the names of all columns. */
 const nameCharsMax = 255;
@@ -71,12 +71,13 @@ export class ViewRows {
     return rows;
   }
 
-  get shape(): Pick<ViewTable, "name" | "table" | "columns" | "indexes"> {
+  get shape(): Omit<ViewTable, "path" | "asOf"> {
     const { definition, table, columns } = this.state;
     return {
       name: definition.name,
       table,
       columns: columns.map((column, at) => ({ ...column, column: `c${at}` })),
+      lacksColumns: (definition.columns?.length ?? 0) > columns.length,
       indexes: this.#indexes.filter((names) => names.every((name) => this.#names.has(name))),
     };
   }

@@ -24,6 +24,8 @@ export interface ViewTable {
   readonly path: string;
   readonly table: string;
   readonly columns: readonly (ViewColumn & { readonly column: string })[];
+  /** More were declared than a table holds: the others are in the rows' JSON alone. */
+  readonly lacksColumns: boolean;
   /** Each by the names of its columns; the first is of the key columns. */
   readonly indexes: readonly (readonly string[])[];
   readonly asOf: AsOf;

@@ -128,6 +128,13 @@ describe("a pull query", () => {
     ).toEqual(["O_ID BIGINT", "NAME STRING", "KSQL_COL_0 DECIMAL(17, 2)", "K INTEGER"]);
   });
 
+  test("refuses * where a view has more columns than a node keeps", async () => {
+    const names = Array.from({ length: 501 }, (_none, at) => `C${at} INT`);
+    file.add("BROAD", { columns: names.join(), rows: [names.map((_name, at) => at)] });
+    expect(await failure(ask("SELECT * FROM broad"))).toStartWith("limit_exceeded");
+    expect(await rowsOf("SELECT c499 FROM broad")).toEqual([[499]]);
+  }, 60_000);
+
   test("orders by the very values that it shows", async () => {
     const drawn = (await ask("SELECT UUID() u FROM many WHERE id < 30 ORDER BY u")).rows.map(
       String,

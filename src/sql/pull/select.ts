@@ -219,6 +219,12 @@ function starOf(source: string | undefined, { inputs }: Frame): Output[] {
   const meant = inputs.filter(({ alias }) => source === undefined || alias === source);
   if (meant.length === 0)
     fail("unknown_source", `${printName(source!)} is not the name of a view in FROM`);
+  for (const { origin, columns } of meant)
+    if ("table" in origin && origin.table.lacksColumns)
+      fail(
+        "limit_exceeded",
+        `Pull queries see the columns of ${printName(origin.table.name)} only up to ${printName(columns.at(-1)!.name)}: list some in place of *, or read whole rows at /v1/views`,
+      );
   return meant.flatMap(({ alias, columns, origin }) =>
     columns
       .filter(({ name }) => name !== "ROWTIME" || "selection" in origin)
