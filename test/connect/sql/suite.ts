@@ -47,6 +47,7 @@ export function sqlSuite(target: Target): void {
   partialTests(target);
   refusalTests(target);
   strayTests(target);
+  columnNameTests(target);
   sourceTests(target);
   resultTests(target);
   unreadTests(target);
@@ -306,6 +307,27 @@ function refusalTests(target: Target): void {
       "Error: The table absent is not there. Create it, or set auto.create=true",
     );
   });
+}
+
+function columnNameTests(target: Target): void {
+  const many = Array.from({ length: 2_000 }, (_, at) => `c${at}`);
+  const unfit = [
+    ["crowded", many],
+    ["halved", ["a\ud800"]],
+    ...(target.kind === "postgres" ? [["boxes", ["xmin"]] as const] : []),
+  ] as const;
+  test.each(unfit)(
+    "fields that cannot be columns are the row's fault: %s",
+    async (topic, names) => {
+      await using sink = await open(target, topic);
+      const odd = [{ value: { id: 1, ...Object.fromEntries(names.map((name) => [name, 1])) } }];
+      expect(await failureOf(sink.write(placed({ topic }, odd)))).toStartWith("DataError");
+      await sink.write(placed({ topic, offset: 1 }, ids(2, 3)));
+      const later = placed({ topic, offset: 2 }, odd);
+      expect(await failureOf(sink.write(later))).toStartWith("DataError");
+      expect(await linesOf(target, `SELECT * FROM ${topic}`)).toEqual(["2"]);
+    },
+  );
 }
 
 function strayTests(target: Target): void {

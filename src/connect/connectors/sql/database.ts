@@ -59,6 +59,10 @@ export interface Dialect {
   placeholder(index: number): string;
   /** Rows in one INSERT, at most. */
   readonly rowsMax: number;
+  /** In one table, at most. */
+  readonly columnsMax: number;
+  /** Names that every table has, and no column may. */
+  readonly systemColumns?: readonly string[];
   /** Before and behind a transaction. One that lies open for longer than the timeout must be ended by the server, or a task
    *  that sleeps in it would lock its successor out. */
   readonly begin: readonly string[];

@@ -22,6 +22,7 @@ function dialectOf({ timeoutMs }: Server, keyCollation = "utf8mb4_bin"): Dialect
     quote: "`",
     placeholder: () => "?",
     rowsMax: 1_000,
+    columnsMax: 1_017,
     begin: [`SET wait_timeout = ${Math.ceil(timeoutMs / 1_000)}`, "BEGIN"],
     end: ["SET wait_timeout = DEFAULT"],
     types: {

@@ -18,6 +18,8 @@ const dialect: Omit<Dialect, "begin"> = {
   quote: '"',
   placeholder: (index) => `$${index}`,
   rowsMax: 1_000,
+  columnsMax: 1_600,
+  systemColumns: ["tableoid", "xmin", "cmin", "xmax", "cmax", "ctid"],
   end: [],
   types: {
     boolean: "BOOLEAN",

@@ -23,6 +23,7 @@ const dialect: Dialect = {
   placeholder: () => "?",
   // A call costs little, and each text of a statement is kept.
   rowsMax: 1,
+  columnsMax: 2_000,
   begin: ["BEGIN IMMEDIATE"],
   end: [],
   types: {

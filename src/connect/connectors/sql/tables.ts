@@ -79,7 +79,10 @@ export class Tables {
       );
     const name = path.map((step) => this.#newName(step)).join(".");
     const keyNames = namesOf(key);
-    const parts = missingIn({ name, columns: new Map() }, changes).map(([column, schema]) => {
+    const empty: Table = { name, columns: new Map() };
+    const missing = missingIn(empty, changes);
+    this.#checkNew(empty, missing);
+    const parts = missing.map(([column, schema]) => {
       const isKey = keyNames.has(column);
       return `${this.#newName(column)} ${typeOf(dialect, schema, isKey ? "key" : "value")}${isKey ? " NOT NULL" : ""}`;
     });
@@ -98,6 +101,7 @@ export class Tables {
       throw new DataError(
         `The table ${table.name} has no column ${missing[0][0]}. Add it, or set auto.evolve=true, or name it in field.exclude.list`,
       );
+    this.#checkNew(table, missing);
     for (const [name, schema] of missing) {
       const type = typeOf(this.#database.dialect, schema, "value");
       await runAlone(
@@ -117,11 +121,29 @@ export class Tables {
     };
   }
 
-  /** PostgreSQL would cut a longer name short, and it would never be found. */
-  #newName(name: string): string {
-    if (!/^[^\0]*[^\0 ]$/.test(name) || new TextEncoder().encode(name).length > 63)
+  /** The database's own refusal would not be taken for the record's fault, and would come when some were added already. */
+  #checkNew(table: Table, added: readonly (readonly [string, Schema])[]): void {
+    const { dialect } = this.#database;
+    const count = new Set(table.columns.values()).size + added.length;
+    if (count > dialect.columnsMax)
       throw new DataError(
-        `The name "${name.slice(0, 100)}" cannot be a table's or a column's, which has 1 to 63 bytes: rename it by a transform`,
+        `The table ${table.name} may have ${dialect.columnsMax} columns, and would need ${count}: see to fields.whitelist`,
+      );
+    const taken = dialect.systemColumns?.map((name) => quoted(dialect, name)) ?? [];
+    const clash = added.map(([name]) => this.#newName(name)).find((name) => taken.includes(name));
+    if (clash !== undefined)
+      throw new DataError(`The name ${clash} is a system column's: rename it by a transform`);
+  }
+
+  /** PostgreSQL would cut a longer name short, and half a surrogate pair would become U+FFFD: it would never be found. */
+  #newName(name: string): string {
+    if (
+      !/^[^\0]*[^\0 ]$/.test(name) ||
+      !name.isWellFormed() ||
+      new TextEncoder().encode(name).length > 63
+    )
+      throw new DataError(
+        `The name "${name.slice(0, 100)}" cannot be a table's or a column's, which has 1 to 63 bytes of UTF-8: rename it by a transform`,
       );
     return quoted(
       this.#database.dialect,
