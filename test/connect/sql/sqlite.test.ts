@@ -237,3 +237,21 @@ test("JSON that is nested too deep is the record's fault", async () => {
     expect(await failureOf(writing)).toStartWith("DataError");
   }
 });
+
+test("a wide table's rows come in batches that fit a commit with their schemas, each with its offset", async () => {
+  const columns = Array.from({ length: 499 }, (_, at) => `c${at} INT`);
+  database.exec(`CREATE TABLE wide (id INTEGER PRIMARY KEY, ${columns.join()});
+    WITH n(id) AS (SELECT 1 UNION ALL SELECT id + 1 FROM n LIMIT 100) INSERT INTO wide (id) SELECT id FROM n`);
+  const settings = {
+    "connection.url": `jdbc:sqlite:${path}`,
+    mode: "incrementing",
+    "incrementing.column.name": "id",
+    "table.whitelist": "wide",
+  };
+  const { records, offsets } = await readSource(sqlSource, settings, { count: 1 });
+  expect(records.length * 500).toBeLessThanOrEqual(20_000);
+  const rest = await readSource(sqlSource, settings, { count: 100 - records.length, offsets });
+  expect([...records, ...rest.records]).toMatchObject(
+    Array.from({ length: 100 }, (_, at) => ({ value: { id: at + 1 } })),
+  );
+});

@@ -4,6 +4,7 @@
 // differ in it: rows of the same time come together, or again. Rows that no position can reach are told by a warning.
 
 import { isDeepStrictEqual } from "node:util";
+import { portions } from "../../../portions.ts";
 import { inBatches } from "../../batches.ts";
 import { dayMs } from "../../converters/value-text.ts";
 import { int64, logical, scaleOf, structSchema, type Schema } from "../../data.ts";
@@ -46,6 +47,8 @@ const pollsPerSearch = 20;
 const aheadSeconds = 1_800;
 /** Rows of one time that wait for the last of them. */
 const tiedMax = 10_000;
+/** Of a batch. JsonConverter repeats each cell's schema in each record, up to 400 bytes that no weight of the values tells. */
+const cellsMax = 20_000;
 
 export class Poll {
   readonly #context: SqlSourceContext;
@@ -109,10 +112,9 @@ export class Poll {
   }
 
   async *#read(sql: string): AsyncGenerator<SourceBatch> {
-    const { config } = this.#context;
     let held: Row[] = [];
     let columns: readonly Column[] = [];
-    for await (const part of this.#link.database.scan(sql, [], config["batch.max.rows"])) {
+    for await (const part of this.#partsOf(sql)) {
       const rows = [...held, ...part.rows];
       const last = this.#markOf(rows.at(-1) ?? []);
       const end =
@@ -126,6 +128,13 @@ export class Poll {
         yield* this.#batchesOf(held.splice(0, held.length - 1), columns, "as before");
     }
     yield* this.#batchesOf(held, columns, "behind");
+  }
+
+  async *#partsOf(sql: string): AsyncGenerator<Rows> {
+    const rowsMax = this.#context.config["batch.max.rows"];
+    for await (const { columns, rows } of this.#link.database.scan(sql, [], rowsMax))
+      for (const some of portions(rows, Math.ceil(cellsMax / columns.length)))
+        yield { columns, rows: some };
   }
 
   async #order(): Promise<Order> {
