@@ -82,6 +82,9 @@ export interface SinkContext<Config> extends ConnectorContext<Config> {
 export interface SinkWriter {
   /** Where the target says to go on, as next offsets; they count before the group's. */
   readonly start?: readonly Origin[] | undefined;
+  /** In one write(), from 1. Between two the task commits, stops, or learns that it has a successor: a sink that makes a call
+   *  for every few records names their number. Left out: as many as were read. */
+  readonly recordsMax?: number;
   /** Without flush(): they are stored when it resolves. After a DataError halves of the batch come again, in order. */
   write(records: readonly SinkRecord[]): Promise<void>;
   /** For sinks that buffer: called about once a second, also when nothing comes, and with `closing` at the end. Resolves

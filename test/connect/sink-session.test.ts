@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { connect } from "../../edge/client/client.ts";
 import type { ConnectorSpec } from "../../src/connect/connector-spec.ts";
+import { Endpoint } from "../../src/connect/connectors/http/endpoint.ts";
 import { searchSink } from "../../src/connect/connectors/search/search.ts";
 import { sqlSink } from "../../src/connect/connectors/sql/sink.ts";
 import { RetriableError } from "../../src/connect/plugin.ts";
@@ -222,4 +223,43 @@ test("forgetting one offset keeps the topic's others, though every later request
   });
   await alterOffsets(cut, { ...asked, offsets: [{ ...both[0], offset: null }] }, 0).catch(String);
   expect(await offsetsOf(client, asked)).toEqual([both[1]]);
+});
+
+test("an HTTP sink that is no longer wanted sends no more of its page, and commits what it has sent", async () => {
+  const sent: string[] = [];
+  using _ = spyOn(Endpoint.prototype, "send").mockImplementation(async (url) => {
+    sent.push(url.pathname);
+    return { status: 200, headers: {}, text: "" };
+  });
+  await broker.send(
+    "slept",
+    ["a", "b", "c", "d"].map((key) => ({ key, value: 1 })),
+  );
+  const settings = {
+    name: "slept",
+    topics: "slept",
+    "connector.class": "http-sink",
+    "http.api.url": "http://example.com/${key}",
+  };
+  const over = new AbortController();
+  await run({
+    client,
+    index: 0,
+    spec: { name: "slept", tasks: 1, config: { type: "sink", settings, hidden: [] } },
+    folders,
+    world: systemWorld,
+    allowPrivate: [],
+    signal: over.signal,
+    raiseFence: () => client.raiseFence("slept"),
+    async mayGoOn() {
+      if (sent.length >= 2) over.abort();
+      return !over.signal.aborted;
+    },
+    answer() {},
+    log() {},
+    warn() {},
+    report: () => sent.length === 4 && over.abort(),
+  } as unknown as Task<ConnectorSpec>);
+  expect(sent).toEqual(["/a", "/b"]);
+  expect(await groupOffsets(client, "slept")).toMatchObject([{ offset: 2 }]);
 });

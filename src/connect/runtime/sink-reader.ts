@@ -24,6 +24,17 @@ export function nextBefore({ letters, next }: Arrival, origin: Origin): SinkPart
   });
 }
 
+/** Of `size` letters each. The last one's offsets also pass over what the log does not show, such as markers. */
+function partsOf(whole: Arrival, size: number): Arrival[] {
+  if (whole.letters.length <= size) return [whole];
+  const places = new Map(whole.next.map((place) => [place.partition, place]));
+  return portions(whole.letters, size).map((letters, at, all) => {
+    const ends = new Map(letters.map(({ origin }) => [origin.partition, origin.offset + 1]));
+    const next = Array.from(ends, ([partition, offset]) => ({ ...places.get(partition)!, offset }));
+    return { topic: whole.topic, letters, next: at === all.length - 1 ? whole.next : next };
+  });
+}
+
 /** Of one topic. `until`: where reading stops; left out: nowhere. */
 export type Span = readonly (SinkPartition & { readonly until?: number })[];
 
@@ -36,6 +47,8 @@ export class SinkReader {
   readonly #closed = new AbortController();
   /** Each hands out its page and asks for the next, or throws. */
   readonly #arrived: (() => Arrival)[] = [];
+  /** What is left of the page that was taken last, in reverse. */
+  #parts: Arrival[] = [];
   #wake: () => void = () => undefined;
 
   constructor(client: Client, spans: Iterable<Span>, maxRecords: number) {
@@ -47,9 +60,12 @@ export class SinkReader {
   }
 
   /** null: nothing came before wake(). Rejects as the read did. */
-  async next(): Promise<Arrival | null> {
+  async next(lettersMax = Infinity): Promise<Arrival | null> {
+    if (this.#parts.length > 0) return this.#parts.pop()!;
     if (this.#arrived.length === 0) await new Promise<void>((resolve) => (this.#wake = resolve));
-    return this.#arrived.shift()?.() ?? null;
+    const page = this.#arrived.shift()?.();
+    if (page !== undefined) this.#parts = partsOf(page, lettersMax).toReversed();
+    return this.#parts.pop() ?? null;
   }
 
   wake(): void {

@@ -106,7 +106,7 @@ export class SinkSession {
           wake();
         });
         const goesOn = (): boolean => !isDue && !signal.aborted;
-        while (goesOn()) await this.#deliver(delivery, await reader.next(), fence);
+        while (goesOn()) await this.#deliver(delivery, await reader.next(writer.recordsMax), fence);
         await this.#flush(delivery, fence, { closing: false });
       } while (!signal.aborted && !(await this.#haveTopicsChanged()));
       await this.#flush(delivery, fence, { closing: true });

@@ -76,12 +76,15 @@ interface Call {
 const refusals = new Set([400, 409, 413, 422]);
 
 class HttpWriter implements SinkWriter {
+  /** Else a task that slept would send the rest of its page over its successor's newer records. */
+  readonly recordsMax: number;
   readonly #context: SinkContext<Settings>;
   readonly #endpoint: Endpoint;
   /** So that a batch that comes again, after a failure in its middle, does not send its beginning twice. */
   readonly #sent = new WeakSet<SinkRecord>();
 
   constructor(context: SinkContext<Settings>) {
+    this.recordsMax = context.config["batch.max.size"];
     this.#context = context;
     this.#endpoint = new Endpoint(context);
   }
