@@ -1,7 +1,7 @@
 // The task of a source, in this process.
 
 import { expect, spyOn, test } from "bun:test";
-import { connect } from "../../edge/client/client.ts";
+import { connect, type Client } from "../../edge/client/client.ts";
 import { fileSource } from "../../src/connect/connectors/file.ts";
 import type { SourceBatch } from "../../src/connect/plugin.ts";
 import { run } from "../../src/connect/runtime/connector-job.ts";
@@ -17,12 +17,16 @@ async function* reusing(): AsyncGenerator<SourceBatch> {
   throw new Error("Its server has gone");
 }
 
-test("an offset is committed as it was yielded, though the source goes on changing it", async () => {
-  await using broker = await startBroker();
-  using _ = spyOn(fileSource, "read").mockImplementation(reusing);
-  const client = connect(broker.url);
-  const settings = { name: "s", "connector.class": "file-source", file: "in", topic: "out" };
-  const running = run({
+/** Runs what stands for the file source's read(). */
+function failureOf(client: Client, more: object): Promise<unknown> {
+  const settings = {
+    name: "s",
+    "connector.class": "file-source",
+    file: "in",
+    topic: "out",
+    ...more,
+  };
+  return run({
     client,
     index: 0,
     spec: { name: "s", tasks: 1, config: { type: "source", settings, hidden: [] } },
@@ -35,8 +39,37 @@ test("an offset is committed as it was yielded, though the source goes on changi
     log() {},
     warn() {},
     report() {},
-  } as never);
-  expect(await running.catch(String)).toContain("Its server has gone");
+  } as never).catch(String);
+}
+
+test("a record that a transform sends to an impossible topic is one that cannot be stored", async () => {
+  await using broker = await startBroker();
+  let topic = "rows";
+  using _ = spyOn(fileSource, "read").mockImplementation(async function* () {
+    const rows = ["a b", "out"].map((to) => ({ to }));
+    yield { records: rows.map((after) => ({ topic, value: { op: "c", source: {}, after } })) };
+    throw new Error("Its server has gone");
+  });
+  const client = connect(broker.url);
+  const routing = {
+    transforms: "u",
+    "transforms.u.type": "ExtractNewRecordState",
+    "transforms.u.route.by.field": "to",
+  };
+  const tolerant = { "errors.tolerance": "all" };
+  expect(await failureOf(client, routing)).toContain("set errors.tolerance=all");
+  expect(await failureOf(client, { ...routing, ...tolerant })).toContain("Its server has gone");
+  expect(await broker.read("out")).toHaveLength(1);
+  // The source's own name is a fault of its settings: every record would be passed over.
+  topic = "a b";
+  expect(await failureOf(client, tolerant)).toContain("invalid_topic_exception");
+});
+
+test("an offset is committed as it was yielded, though the source goes on changing it", async () => {
+  await using broker = await startBroker();
+  using _ = spyOn(fileSource, "read").mockImplementation(reusing);
+  const client = connect(broker.url);
+  expect(await failureOf(client, {})).toContain("Its server has gone");
   expect(await broker.read("out")).toHaveLength(1);
   expect((await new StoredOffsets(client, "s").read()).offsetOf()).toEqual({ read: 1 });
 });

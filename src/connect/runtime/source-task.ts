@@ -7,8 +7,10 @@
 import type { AtomicRecord, Fence } from "../../../edge/client/client.ts";
 import { lacksTopic } from "../../jobs/client-errors.ts";
 import type { Task } from "../../jobs/task.ts";
+import { topicNameFault } from "../../legal-topic-name.ts";
 import { nextTurn, sleep } from "../../world.ts";
 import { offsetsTopicOf } from "../connector-spec.ts";
+import { DataError } from "../data.ts";
 import { pause, type Source, type SourceBatch } from "../plugin.ts";
 import { CommitQueue, type EncodedBatch } from "./commit-queue.ts";
 import type { Instance } from "./instance.ts";
@@ -145,7 +147,10 @@ export class SourceSession {
       try {
         const record = pipeline.transform(given);
         if (record === null) continue;
-        if (!this.#knownTopics.has(record.topic)) await this.#meet(record.topic);
+        if (!this.#knownTopics.has(record.topic)) {
+          if (record.topic !== given.topic) checkRoute(record.topic);
+          await this.#meet(record.topic);
+        }
         const encoded = pipeline.encode(record);
         records.push(encoded instanceof Promise ? await encoded : encoded);
         progress.used(record.topic);
@@ -171,6 +176,12 @@ export class SourceSession {
     if (options !== null) await createTopic(this.#task.client, topic, options);
     this.#knownTopics.add(topic);
   }
+}
+
+/** A transform may take the name from a row, and mending the row does not mend a database's log. */
+function checkRoute(topic: string): void {
+  const fault = topicNameFault(topic);
+  if (fault !== null) throw new DataError(`The transforms name an impossible topic: ${fault}`);
 }
 
 function aborted(signal: AbortSignal): Promise<void> {
