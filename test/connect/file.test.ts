@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { fileSink, fileSource } from "../../src/connect/connectors/file.ts";
 import { contextOf, readSource, writeSink } from "../../src/connect/harness.ts";
 import { scratchFolder } from "./rest.ts";
+import { failureOf } from "./sinks/open-sink.ts";
 
 test.each([
   ["b\n", ["b"]],
@@ -66,4 +67,13 @@ test("the sink does not join a line to one that was cut off", async () => {
   writeFileSync(file, "12");
   for (const value of ["123", "4"]) await writeSink(fileSink, { file }, [{ topic: "t", value }]);
   expect(readFileSync(file, "utf8")).toBe("12\n123\n4\n");
+});
+
+test.each(["2", -1, 2.5])("the position %j is refused", async (position) => {
+  using folder = scratchFolder();
+  const file = join(folder.path, "log");
+  writeFileSync(file, "a\nb\n");
+  const offsets = new Map([[JSON.stringify({ filename: file }), { position }]]);
+  const reading = readSource(fileSource, { file, topic: "t" }, { count: 1, offsets });
+  expect(await failureOf(reading)).toContain("position must be a whole number");
 });

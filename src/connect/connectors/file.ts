@@ -32,6 +32,11 @@ export const fileSource = defineSource({
     const { file: filename, topic, "batch.size": linesMax } = context.config;
     const partition = { filename };
     let reached: Reached = { ...unread, ...context.offset(partition) };
+    // It may have been set by hand. A text would grow by concatenation, until the file counted as cut.
+    if (!Number.isSafeInteger(reached.position) || reached.position < 0)
+      throw new Error(
+        `The offset's position must be a whole number from 0, got ${JSON.stringify(reached.position)}`,
+      );
     const look = async () => {
       const named = await stat(context.file(filename)).catch(() => null);
       context.warn("file", named === null ? `Waiting for the file ${filename}` : null);
