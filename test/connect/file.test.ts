@@ -1,8 +1,16 @@
 import { expect, test } from "bun:test";
-import { appendFileSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { fileSink, fileSource } from "../../src/connect/connectors/file.ts";
 import { contextOf, readSource, writeSink } from "../../src/connect/harness.ts";
+import { pathBelow } from "../../src/connect/runtime/secrets.ts";
 import { scratchFolder } from "./rest.ts";
 import { failureOf } from "./sinks/open-sink.ts";
 
@@ -76,4 +84,35 @@ test.each(["2", -1, 2.5])("the position %j is refused", async (position) => {
   const offsets = new Map([[JSON.stringify({ filename: file }), { position }]]);
   const reading = readSource(fileSource, { file, topic: "t" }, { count: 1, offsets });
   expect(await failureOf(reading)).toContain("position must be a whole number");
+});
+
+test.each([
+  ["is read to its end first", "a\nb\n", ["b", "new"]],
+  ["is left alone if it has other lines by now", "x\ny\n", ["new"]],
+])("a file that was rotated under an earlier task %s", async (_, text, lines) => {
+  using folder = scratchFolder();
+  const settings = { file: join(folder.path, "log"), topic: "t" };
+  writeFileSync(settings.file, "a\n");
+  const { offsets } = await readSource(fileSource, settings, { count: 1 });
+  writeFileSync(settings.file, text);
+  renameSync(settings.file, `${settings.file}.1`);
+  writeFileSync(settings.file, "new\n");
+  const first = await readSource(fileSource, settings, { count: 1, offsets });
+  expect(first.records).toMatchObject([{ value: lines[0] }]);
+  const { records } = await readSource(fileSource, settings, { count: lines.length, offsets });
+  expect(records.map(({ value }) => value)).toEqual(lines);
+});
+
+test("an offset's inode leads to no file beside --files", async () => {
+  using folder = scratchFolder();
+  const [files, secret] = [join(folder.path, "files"), join(folder.path, "secret")];
+  mkdirSync(files);
+  writeFileSync(secret, "hidden\n");
+  const batches = fileSource.read({
+    ...contextOf(fileSource, { file: ".", topic: "t" }, new AbortController().signal),
+    file: (path) => pathBelow(files, path, "--files"),
+    offset: () => ({ position: 0, inode: String(statSync(secret).ino), mark: "0:0" }),
+    preview: false,
+  });
+  expect(await failureOf(batches[Symbol.asyncIterator]().next())).toContain("not below");
 });

@@ -4,13 +4,13 @@
 
 import { Buffer } from "node:buffer";
 import type { Stats } from "node:fs";
-import { appendFile, open, stat, type FileHandle } from "node:fs/promises";
-import { dirname } from "node:path";
+import { appendFile, lstat, open, readdir, stat, type FileHandle } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
 import { makeFolders, syncName } from "../../journal/file-sync.ts";
 import { int, text } from "../config.ts";
 import { converterOf } from "../converters/converter.ts";
-import { defineSink, defineSource, pause } from "../plugin.ts";
+import { defineSink, defineSource, pause, type SourceContext } from "../plugin.ts";
 
 const file = text({ required: true, doc: "Its path, below the node's --files folder." });
 const lineBytesMax = 1024 * 1024;
@@ -42,12 +42,16 @@ export const fileSource = defineSource({
       context.warn("file", named === null ? `Waiting for the file ${filename}` : null);
       return named;
     };
+    let renamed = await renamedFile(context, reached);
     for (; !context.signal.aborted; await pause(context, lookMs)) {
-      const size = (await look())?.size;
-      if (size === 0) reached = unread;
-      if (!size) continue;
+      if (renamed === null) {
+        const size = (await look())?.size;
+        if (size === 0) reached = unread;
+        if (!size) continue;
+      }
       // It stays open, so that its last lines are read when it has been renamed.
-      await using handle = await open(context.file(filename));
+      await using handle = await open(renamed ?? context.file(filename));
+      renamed = null;
       while (!context.signal.aborted) {
         const [named, own] = [await look(), await handle.stat()];
         // While its successor is empty, the writer may not have moved yet.
@@ -75,6 +79,31 @@ type Reached = {
    *  count once the position was changed by hand. */
   readonly mark: string | null;
 };
+
+/** Where the file lies in its folder that an earlier task has not read to its end; null: under its name, or nowhere. */
+async function renamedFile(
+  context: SourceContext<{ readonly file: string }>,
+  reached: Reached,
+): Promise<string | null> {
+  const path = context.file(context.config.file);
+  const hasInode = (found: Stats | null): found is Stats =>
+    found !== null && found.isFile() && String(found.ino) === reached.inode;
+  // Without its mark, any file that has got the inode since would pass for it.
+  const isMarked = reached.mark?.startsWith(`${reached.position}:`);
+  if (!isMarked || hasInode(await stat(path).catch(() => null))) return null;
+  // That of "." is beyond --files, and an offset may name any inode.
+  const folder = context.file(dirname(path));
+  for (const name of await readdir(folder).catch(() => [])) {
+    const other = join(folder, name);
+    const own = await lstat(other).catch(() => null);
+    if (!hasInode(own)) continue;
+    await using handle = await open(other).catch(() => null);
+    const found =
+      handle && (await linesBehind(reached, { handle, own, linesMax: 1, isLeft: false }));
+    return found === null ? null : other;
+  }
+  return null;
+}
 
 /** null: it is no longer the file that was read. */
 async function linesBehind(
