@@ -75,6 +75,15 @@ export interface Sink<V> extends Named {
   encode(change: Change<V>): Omit<OutputRecord, "topic" | "timestamp"> & { timestamp?: number };
 }
 
+/**
+ * Of a topic that is made for a table's changes. A join that is behind, after a pause or a failover, needs each row as it was at its
+ * record's time. Kafka's active segment keeps those versions; here they would be gone in a minute.
+ */
+export const tableTopicConfigs = {
+  "cleanup.policy": "compact",
+  "min.compaction.lag.ms": "3600000",
+} as const;
+
 /** Writes every change that reaches it: a table goes through `emit` first. */
 export function sink<V>(input: Flow<V>, spec: Sink<V>): void {
   const { topic } = spec;

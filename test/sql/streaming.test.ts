@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { tableTopicConfigs } from "../../src/dataflow/ports.ts";
 import { Buffer } from "node:buffer";
 import type { OutputRecord } from "../../src/dataflow/ports.ts";
 import type { PersistentQuery } from "../../src/sql/catalogue.ts";
@@ -298,7 +299,7 @@ describe("the catalogue", () => {
       "CREATE TABLE out WITH (value_format='AVRO') AS SELECT id, COUNT(*) FROM orders GROUP BY id",
     );
     expect(plan).toMatchObject({
-      createTopics: [{ name: "OUT", partitions: 3, configs: { "cleanup.policy": "compact" } }],
+      createTopics: [{ name: "OUT", partitions: 3, configs: tableTopicConfigs }],
       registerSchemas: [{ subject: "OUT-value" }],
     });
     await sandbox.run(

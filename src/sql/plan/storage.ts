@@ -1,5 +1,6 @@
 // How a source lies in its topic: formats, schemas, timestamp and the topic itself. Shared by CREATE with and without AS.
 
+import { tableTopicConfigs } from "../../dataflow/ports.ts";
 import { topicNameFault } from "../../legal-topic-name.ts";
 import { plural } from "../../plural.ts";
 import { schemaPathIn, subjectPath } from "../../records/schema-id.ts";
@@ -301,6 +302,7 @@ export async function topicsFor(
     );
   const retentionMs = policy === "compact" ? undefined : (given.RETENTION_MS ?? like?.retentionMs);
   const configs = {
+    ...(source.kind !== "stream" && tableTopicConfigs),
     "cleanup.policy": policy,
     ...(retentionMs !== undefined && { "retention.ms": String(retentionMs) }),
   };

@@ -3,7 +3,7 @@
 import type { RivuletError, Topic } from "../../../edge/client/client.ts";
 import { namesOf } from "../../app-names.ts";
 import { passesOn } from "../../derived-placement.ts";
-import type { InputRecord, OutputRecord } from "../../dataflow/ports.ts";
+import { tableTopicConfigs, type InputRecord, type OutputRecord } from "../../dataflow/ports.ts";
 import { Fault, messageOf } from "../../errors.ts";
 import { findTopic, lacksTopic, unless } from "../../jobs/client-errors.ts";
 import { findTopics, topicOrNew } from "../../jobs/derived-topics.ts";
@@ -296,7 +296,7 @@ export class Ownership {
     for (const topic of topics) {
       const sinks = graph.sinks.filter((sink) => sink.topic === topic);
       const isTable = sinks.length > 0 && sinks.every(({ isCompacted }) => isCompacted === true);
-      const configs = { ...(isTable && { "cleanup.policy": "compact" }) };
+      const configs = isTable ? tableTopicConfigs : {};
       if (isTable || isRestricted) await topicOrNew(client, topic, { configs, inputs, signal });
     }
   }

@@ -133,7 +133,10 @@ test("a table's topic is there before its first row, or a consumer would make it
   const bank = app("bank");
   bank.stream("in").groupByKey().count().to("counts");
   await dealtWith(rig.run({ graph: bank.graph }), 0);
-  expect((await admin.describeTopic("counts")).configs["cleanup.policy"]).toBe("compact");
+  expect((await admin.describeTopic("counts")).configs).toMatchObject({
+    "cleanup.policy": "compact",
+    "min.compaction.lag.ms": "3600000",
+  });
 });
 
 test("a table's topic that somebody else makes a moment before the app does is taken as it is", async () => {
