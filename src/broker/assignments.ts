@@ -36,9 +36,17 @@ export class Assignments {
     this.nodeId = nodeId;
   }
 
-  /** This node is the whole cluster: whatever there is, it leads. */
+  /** This node is the whole cluster. */
   get isAlone(): boolean {
     return this.#metadata.state.nodes.size < 2;
+  }
+
+  /** It leads the log as soon as that is used. Not so one that needs a node which was removed by force. */
+  leadsAlone(logId: string): boolean {
+    if (!this.isAlone) return false;
+    if (this.#metadata.state.removedNodes.size === 0) return true;
+    const voters = this.settled(logId);
+    return voters.length === 1 && voters[0].nodeId === this.nodeId;
   }
 
   /** Wanted replicas, the preferred leader first; empty for a log that is not there (any more). */

@@ -193,7 +193,7 @@ export class PartitionLog {
    *  "uncommitted" has no use for the last stable offset. */
   currentBounds(wanted: Freshness = {}, isolation?: Isolation): Bounds | Promise<Bounds> {
     // Alone: a partition that was never touched is as new as its first append will find it.
-    if (this.here === null && this.#parts.assignments.isAlone && !this.#isOver) {
+    if (this.here === null && this.#parts.assignments.leadsAlone(this.logId) && !this.#isOver) {
       const known = this.bounds();
       if (readEnd(known, isolation) === known.highWatermark) return known;
     }

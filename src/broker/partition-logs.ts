@@ -143,7 +143,7 @@ export class PartitionLogs {
     if (known !== null) return known;
     const leaderId = partitions.opened(logId)?.replica.role.leaderId ?? 0;
     if (leaderId !== 0) return leaderId;
-    return assignments.isAlone ? nodeId : null;
+    return assignments.leadsAlone(logId) ? nodeId : null;
   }
 
   /** The epoch of leaderOf(); -1: unknown. */
@@ -159,7 +159,8 @@ export class PartitionLogs {
 
   /** This node hears by itself who leads the log. */
   isFollowed(logId: string): boolean {
-    return this.#parts.assignments.isAlone || this.#parts.partitions.opened(logId) !== null;
+    const { assignments, partitions } = this.#parts;
+    return assignments.leadsAlone(logId) || partitions.opened(logId) !== null;
   }
 
   /** Corrects leaderOf() by what the leaders tell, and returns the logs of which none did. Wakes no idle log. */
@@ -314,7 +315,8 @@ export class PartitionLogs {
       const here = partitions.opened(logId);
       if (here?.isConfirmedLeader === true)
         told.set(logId, withDoubts(assignments, logId, here.report()));
-      else if (here === null && assignments.isAlone) told.set(logId, this.#reportAlone(logId));
+      else if (here === null && assignments.leadsAlone(logId))
+        told.set(logId, this.#reportAlone(logId));
     }
     return told;
   }
@@ -326,10 +328,9 @@ export class PartitionLogs {
     { atOnce = electionsAtOnce } = {},
   ): Promise<void> {
     const { assignments, world } = this.#parts;
-    // Alone, each leads as soon as it is used.
-    if (assignments.isAlone) return;
+    const left = logIds.filter((logId) => !assignments.leadsAlone(logId));
+    if (left.length === 0) return;
     const until = world.monotonic() + timeoutMs;
-    const left = [...logIds];
     const wait = async (): Promise<void> => {
       for (let next = left.shift(); next !== undefined; next = left.shift()) {
         const ms = until - world.monotonic();

@@ -138,3 +138,23 @@ test("a newcomer at the address of a member is that member, once it is silent", 
   expect(answer).toMatchObject({ ok: true, nodeId: 3 });
   expect(answer.ok && answer.incarnation > before).toBe(true);
 });
+
+test("the last node does not pass for the leader of what was given up with the other", async () => {
+  const cluster = await BrokerCluster.of(2);
+  const { topics, records, cluster: nodes } = cluster.broker(1);
+  must(await cluster.until(topics.create({ name: "t", replicas: [[2], [1]] })));
+  await cluster.world.run(100);
+  must(await cluster.until(cluster.append(2, "t", ["a"])));
+  cluster.node(2).crash();
+  must(await cluster.until(nodes.removeNode(2, { force: true })));
+  await cluster.world.run(1_000);
+  expect(topics.leaders("t")).toMatchObject([{ leader: null }, { leader: 1 }]);
+  const ends = [0, 1].map((partition) => ({ topic: "t", partition, at: "latest" as const }));
+  expect(await cluster.until(records.listOffsets(ends, { skipsOffline: true }))).toMatchObject([
+    { code: "not_leader_or_follower" },
+    { offset: 0 },
+  ]);
+  expect(await cluster.until(nodes.status({ topic: "t" }))).toMatchObject({
+    partitions: [{ leader: null, members: [] }, { leader: 1 }],
+  });
+});
