@@ -56,7 +56,7 @@ export const shapeForWrite = (topic: string): Partial<Shape> =>
 export const isCoordinated = (topic: string): boolean =>
   isInternalTopic(topic) && shapeOf(topic) === coordinated;
 
-type Configured = Pick<TopicState, "name" | "configs">;
+export type Configured = Pick<TopicState, "name" | "configs">;
 
 /** The node itself writes it, and reads it as a FoldedLog. */
 export const isOwnTable = ({ name, configs }: Configured): boolean =>
@@ -77,7 +77,8 @@ export const staysUnlessNamed = (topic: string, config: string): boolean =>
 
 /** A FoldedLog whose first records are gone can never be read again. Coordinators have saved states instead. */
 export function refuseUncompacted(topic: Configured, after: ConfigValues): Refusal | null {
-  if (!isOwnTable(topic) || after["cleanup.policy"] === "compact") return null;
+  const isOwn = isOwnTable(topic) || isOwnTable({ name: topic.name, configs: after });
+  if (!isOwn || after["cleanup.policy"] === "compact") return null;
   const detail = `Cannot set configs of ${topic.name}: the node itself needs it with cleanup.policy=compact`;
   return refuse("invalid_config", detail);
 }

@@ -43,7 +43,7 @@ import type {
   TopicView,
 } from "./broker.ts";
 import { avoidedNodes } from "./full-nodes.ts";
-import { refuseUncompacted, shapeForWrite, shapeOf } from "./internal-shapes.ts";
+import { refuseUncompacted, shapeForWrite, shapeOf, type Configured } from "./internal-shapes.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import { unknownTopic } from "./unknown-names.ts";
 import type { Sessions } from "./sessions.ts";
@@ -182,8 +182,7 @@ export class TopicAdmin {
     const copied = by.ownerRevision === undefined ? names.find(isMirroredConfig) : undefined;
     const unfit =
       (copied === undefined ? null : refuseMirrored(topic.state, `set ${copied} of`)) ??
-      (by.ownerRevision === undefined ? refuseUncompacted(topic.state, after) : null) ??
-      (by.ownerRevision === undefined ? this.#checkLags(name, after, names) : null) ??
+      (by.ownerRevision === undefined ? this.#checkCleanup(topic.state, after, names) : null) ??
       this.#checkTier(name, after) ??
       rulesRefusal(this.#layout(after), { target: name, factor: chosenFactor(topic.state), names });
     if (unfit !== null) return unfit;
@@ -357,7 +356,7 @@ export class TopicAdmin {
     const topic = { name, partitions, factor, configs: checked.values, replicas };
     return (
       this.#checkPlaces(topic, partitions, replicas) ??
-      (copy === undefined ? this.#checkLags(name, topic.configs) : null) ??
+      (copy === undefined ? this.#checkCleanup(topic, topic.configs) : null) ??
       this.#checkTier(name, topic.configs) ??
       factorFault(topic, layout) ??
       rulesRefusal(layout, { target: name, factor, names: Object.keys(topic.configs) }) ??
@@ -426,8 +425,9 @@ export class TopicAdmin {
   }
 
   /** Not for a mirror or a restore, which copy what there is. */
-  #checkLags(name: string, configs: ConfigValues, names = Object.keys(configs)): Refusal | null {
-    return checkCompactionLags(name, names, { ...this.#parts.settings.topicDefaults, ...configs });
+  #checkCleanup(of: Configured, after: ConfigValues, names = Object.keys(after)): Refusal | null {
+    const all = { ...this.#parts.settings.topicDefaults, ...after };
+    return refuseUncompacted(of, after) ?? checkCompactionLags(of.name, names, all);
   }
 
   /** `configs`: all overrides that the topic would have. */

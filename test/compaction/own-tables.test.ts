@@ -141,3 +141,15 @@ test.each([
   await world.run(compactedMs);
   expect(await keys()).toEqual(left);
 });
+
+test("the registry is not made the writer of a _schemas that retention would empty", async () => {
+  const cluster = await BrokerCluster.of(1);
+  const { topics } = cluster.broker(1);
+  const own = { "schema.registry.writer": "rivulet" };
+  const refused = { code: "invalid_config", detail: expect.stringContaining("policy=compact") };
+  const name = "_schemas";
+  expect(await cluster.until(topics.create({ name, configs: own }))).toMatchObject(refused);
+  granted(await cluster.until(topics.create({ name })));
+  expect(await cluster.until(topics.alterConfigs(name, own))).toMatchObject(refused);
+  granted(await cluster.until(topics.alterConfigs(name, { ...own, "cleanup.policy": "compact" })));
+});
