@@ -12,6 +12,7 @@ import { controllerLogId, type Controller } from "../cluster/controller.ts";
 import { refuse, refusalOf, type Refusal } from "../errors.ts";
 import { majorityOf } from "../majority.ts";
 import type { AppendOutcome } from "../partition/append.ts";
+import { isLoaded } from "../partition/committed-reader.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Partitions } from "../partition/partitions.ts";
 import type { FetchedBatches } from "../partition/reader.ts";
@@ -19,7 +20,7 @@ import type { PartitionReport } from "../partition/report.ts";
 import { inspectBatch } from "../records/batch-layout.ts";
 import { TimeSlices } from "../time-slices.ts";
 import type { CallHandler, CallResult, Calls, IncomingCall } from "../transport/calls.ts";
-import type { World } from "../world.ts";
+import { within, type World } from "../world.ts";
 import { appendInAllRegions } from "./all-regions.ts";
 import type { Assignments } from "./assignments.ts";
 import { fieldsOf, text } from "./call-fields.ts";
@@ -44,6 +45,9 @@ import { unknownLog } from "./unknown-names.ts";
 
 /** How long a question waits for an election here before its asker looks elsewhere, ms. */
 const electionMs = 1_000;
+
+/** How long the news of an advance waits for the replica's state, ms: uncommitted reads need none. */
+const loadMs = 1_000;
 
 /** Calls of other nodes that may wait here for an advance at once, of limits.callsUnderWayMax. */
 const waitsMax = 4_000;
@@ -277,6 +281,9 @@ export class PartitionServer {
       signal.addEventListener("abort", end, { once: true });
       look();
     });
+    // Without the state the last stable offset is too low, and its rise would be no news to the asker.
+    if (!isLoaded(partition.replica) && hasAdvanced(partition.bounds(), known))
+      await within(this.#parts.world, loadMs, partition.replica.load());
     this.#waits -= 1;
     if (answers()) return { head: { ok: true, bounds: partition.bounds() } };
     return { head: this.#notLed(partition.logId, partition.replica.role.leaderId) };

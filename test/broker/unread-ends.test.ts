@@ -7,6 +7,7 @@ import { Fault } from "../../src/errors.ts";
 import { storageFault } from "../../src/journal/disk.ts";
 import { Reading } from "../../src/journal/reading.ts";
 import { OpenStateCopies } from "../../src/journal/state-copies.ts";
+import { valuesOf } from "./batches.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 import { at, fetchOf } from "./requests.ts";
@@ -75,3 +76,17 @@ test("a partition whose state is lost for good tells no end at which a reader wo
   const linearizable = await cluster.until(records.currentBounds("t", [0], "linearizable"));
   expect(linearizable).toMatchObject({ code: "storage_damaged" });
 }, 60_000);
+
+test("a fetch that waits elsewhere gets a record that its only replica committed just before a crash", async () => {
+  const cluster = await BrokerCluster.of(2);
+  const { topics, records } = cluster.broker(1);
+  must(await cluster.until(topics.create({ name: "t", replicas: [[2]] })));
+  const fetching = records.fetch({ ...fetchOf("t", at(0, 0)), maxWaitMs: 30_000 });
+  await cluster.world.run(1_000);
+  cluster.network.clog(2, 1);
+  must(await cluster.until(cluster.append(2, "t", ["a"])));
+  cluster.node(2).crash();
+  cluster.network.heal();
+  await cluster.until(cluster.node(2).start());
+  expect(valuesOf(await cluster.until(fetching))).toEqual([["a"]]);
+});
