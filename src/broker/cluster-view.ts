@@ -338,7 +338,7 @@ export class ClusterView {
     const leads = new Map<number, number>();
     for (const topic of topics)
       for (const logId of topic.logIds()) {
-        const leader = this.#reachedLeader(logId);
+        const leader = this.#parts.logs.reachedLeaderOf(logId);
         if (leader !== null) leads.set(leader, (leads.get(leader) ?? 0) + 1);
       }
     return leads;
@@ -352,13 +352,7 @@ export class ClusterView {
       .flatMap((topic) => topic.logIds())
       .filter((logId) => !logs.isFollowed(logId));
     const isFew = unheard.length <= limits.listPageMax;
-    await logs.learnLeaders(unheard.filter((id) => isFew || this.#reachedLeader(id) === null));
-  }
-
-  /** A node without a replica remembers the last leader until it hears of another, which it never does if none is elected. */
-  #reachedLeader(logId: string): number | null {
-    const leader = this.#parts.logs.leaderOf(logId);
-    return leader !== null && this.reaches(leader) ? leader : null;
+    await logs.learnLeaders(unheard.filter((id) => isFew || logs.reachedLeaderOf(id) === null));
   }
 
   #partition(
@@ -373,7 +367,8 @@ export class ClusterView {
     const layout = Layout.of(state, topic.state.configs);
     const assigned = topic.state.assignments[partition];
     const status: LogStatus = {
-      leader: report?.leader ?? (of.local === true ? this.#reachedLeader(logId) : null),
+      leader:
+        report?.leader ?? (of.local === true ? this.#parts.logs.reachedLeaderOf(logId) : null),
       term: report?.term ?? this.#parts.logs.termOf(logId) ?? bounds.leaderEpoch,
       joint: report?.joint ?? false,
       members: (report?.members ?? []).map((member) => ({

@@ -146,6 +146,13 @@ export class PartitionLogs {
     return assignments.leadsAlone(logId) ? nodeId : null;
   }
 
+  /** A node without a replica remembers the last leader until it hears of another, which it never does if none is elected. */
+  reachedLeaderOf(logId: string): number | null {
+    const { nodeId, reachable } = this.#parts;
+    const leader = this.leaderOf(logId);
+    return leader === nodeId || (leader !== null && reachable(leader)) ? leader : null;
+  }
+
   /** The epoch of leaderOf(); -1: unknown. */
   leaderEpochOf(logId: string): number {
     if (this.isFollowed(logId)) return this.bounds(logId).leaderEpoch;

@@ -210,7 +210,7 @@ export class Topic {
         report?.bounds ?? this.bounds(partition);
       return {
         partition,
-        leader: report?.leader ?? this.#logs.leaderOf(logId),
+        leader: report?.leader ?? this.#logs.reachedLeaderOf(logId),
         leaderEpoch,
         replicas: idsOf(replicas),
         inSyncReplicas: idsOf(report?.members.filter(({ inSync }) => inSync) ?? []),

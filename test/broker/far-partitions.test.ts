@@ -91,3 +91,13 @@ test("a read that is all but full does not have every partition read in vain", a
   expect(counts).toEqual([2, ...times(63, 0)]);
   expect(run).toHaveBeenCalledTimes(1 + 16);
 });
+
+test("a description names no leader that is down, though no other was heard of", async () => {
+  const cluster = await BrokerCluster.of(2);
+  const { topics } = cluster.broker(1);
+  must(await cluster.until(topics.create({ name: "t", replicas: [[2]] })));
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  cluster.node(2).crash();
+  await cluster.world.run(1_000);
+  expect(await cluster.until(topics.describePartitions("t"))).toMatchObject([{ leader: null }]);
+});

@@ -317,8 +317,8 @@ export const upkeepMutants: readonly Mutant[] = [
   {
     id: "the status names a leader that has stepped down",
     file: "src/broker/cluster-view.ts",
-    find: "(of.local === true ? this.#reachedLeader(logId) : null)",
-    replace: "this.#reachedLeader(logId)",
+    find: "(of.local === true ? this.#parts.logs.reachedLeaderOf(logId) : null)",
+    replace: "this.#parts.logs.reachedLeaderOf(logId)",
     test: "test/simulation/fewer-voters.test.ts",
   },
   {
