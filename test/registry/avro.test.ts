@@ -47,6 +47,30 @@ test("a wrong default is refused under normalize alone", () => {
   expect(() => avro.validate!(schema, { normalize: true })).toThrow("field n: it must be int");
 });
 
+const currency = (...symbols: string[]) => ({ type: "enum", name: "T", symbols });
+const price = (scale: number) =>
+  avroRecord("T", { n: ["null", { type: "bytes", logicalType: "decimal", precision: 9, scale }] });
+const validateBoth = (one: unknown, other: unknown, root: unknown = ["A", "B"]) =>
+  avro.validate!(parse(root, avroRecord("A", { t: one }), avroRecord("B", { t: other })), {
+    normalize: false,
+  });
+
+test.each([
+  [currency("EUR", "USD"), currency("CHF", "EUR", "USD")],
+  [avroRecord("T", { a: "int", b: "int" }), avroRecord("T", { b: "int", a: "int" })],
+  [avroRecord("T", { a: "int" }), avroRecord("T", { a: "string" })],
+  [price(2), price(4)],
+  [
+    { type: "fixed", name: "T", size: 2 },
+    { type: "fixed", name: "T", size: 4 },
+  ],
+])("a new schema must not use two types of one name whose data differ, case %#", (one, other) => {
+  expect(() => validateBoth(one, other)).toThrow("Cannot redefine T");
+  expect(() => validateBoth(one, one, ["A", other])).toThrow("Cannot redefine T");
+  validateBoth(one, other, ["A"]);
+  validateBoth(one, { ...one, doc: "A copy" });
+});
+
 test("a tag is added to a field, and the model stays as it is", () => {
   const schema = parse(avroRecord("x.R", { n: "int" }));
   expect(

@@ -1,5 +1,6 @@
 // Avro as the registry sees it.
 
+import { isDeepStrictEqual } from "node:util";
 import { InvalidSchema, tagsIn, type Format, type TagEdit, type TaggedEntity } from "../format.ts";
 import { Mismatch } from "../codec.ts";
 import { printAvro } from "./canonical.ts";
@@ -7,10 +8,13 @@ import { compareAvro } from "./compare.ts";
 import { AvroEncoder } from "./encode.ts";
 import { checkNames, parseAvro } from "./parse.ts";
 import {
+  decimalOf,
   namespaceOf,
+  partsOf,
   simpleName,
   type AvroField,
   type AvroSchema,
+  type AvroType,
   type NamedType,
   type Properties,
 } from "./schema.ts";
@@ -19,6 +23,7 @@ export const avro: Format<AvroSchema> = {
   parse: parseAvro,
   validate(schema, { normalize }) {
     checkNames(schema);
+    checkCopies(schema);
     // As at Confluent, only who asks for normalisation has defaults checked.
     if (normalize) checkDefaults(schema);
   },
@@ -32,6 +37,32 @@ export const avro: Format<AvroSchema> = {
   entities,
   tagged,
 };
+
+/** References may each hold a copy of a type. The resolved text has only the first, so the data of all must be alike. */
+function checkCopies({ root }: AvroSchema): void {
+  const layouts = new Map<string, unknown>();
+  const types = new Set([root]);
+  for (const type of types) {
+    for (const part of partsOf(type)) types.add(part);
+    if (!("name" in type)) continue;
+    const layout = layoutOf(type);
+    if (!isDeepStrictEqual(layouts.get(type.name) ?? layout, layout))
+      throw new InvalidSchema(
+        `Cannot redefine ${type.name}: with its references the schema uses two different types of that name`,
+      );
+    layouts.set(type.name, layout);
+  }
+}
+
+/** What gives its bytes their meaning. Named types within it count by name. */
+function layoutOf(type: AvroType): unknown {
+  const parts = partsOf(type).map((part) => ("name" in part ? part.name : layoutOf(part)));
+  if (type.kind === "union") return parts;
+  if (type.kind === "record") return [type.kind, type.fields.map(({ name }) => name), parts];
+  if (type.kind === "enum") return [type.kind, type.symbols];
+  const size = type.kind === "fixed" ? type.size : null;
+  return [type.kind, size, type.properties["logicalType"], decimalOf(type), parts];
+}
 
 function checkDefaults({ named }: AvroSchema): void {
   const encoder = new AvroEncoder();
