@@ -10,6 +10,8 @@ import type { Rows } from "./store/store.ts";
 export type TimeRule = "given" | "highest";
 
 export class Clock {
+  /** The time to which it was last moved in this run, also by a step that was taken back. */
+  movedTo = -Infinity;
   readonly #row: Rows<number>;
   readonly #rule: TimeRule;
   readonly #onAdvance: (now: number) => void;
@@ -33,6 +35,7 @@ export class Clock {
 
   advance(time: number): void {
     if (time <= this.now) return;
+    this.movedTo = time;
     this.#row.set("", time);
     this.#onAdvance(time);
   }

@@ -66,10 +66,12 @@ export class Topology {
   readonly #timedOrigins: readonly Origin[];
   /** By topic: the sources that say what time its records have. */
   readonly #timeGivers: ReadonlyMap<string, readonly Origin[]>;
-  // These three are in the order of the graph: what a node lets go reaches later nodes before their turn.
+  // These four are in the order of the graph: what a node lets go reaches later nodes before their turn.
   readonly #stages = [newStage()];
   readonly #onWallClock: ((now: number) => void)[] = [];
   readonly #onEpochEnd: (() => void)[] = [];
+  /** `owed`: a time for the end of the epoch. */
+  readonly #clocks: { readonly clock: Clock; readonly isDeferred: boolean; owed: number }[] = [];
   readonly #held: Map<KeyBytes, unknown>[] = [];
   /** Nodes that hold changes until the epoch ends, and all behind them. */
   readonly #deferred = new Set<Flow>();
@@ -168,6 +170,20 @@ export class Topology {
       for (const stage of behind) for (const call of stage.onStreamTime) call(streamTime);
     });
     for (const stage of behind) stage.streamTime = streamTime;
+  }
+
+  /** To where each step's clock was last moved, also by what was taken back. For `catchUp()`. */
+  get clockTimes(): number[] {
+    return this.#clocks.map(({ clock }) => clock.movedTo);
+  }
+
+  /** Moves the clocks to the `clockTimes` of a topology of the same graph. Throws as `process()` does. */
+  catchUp(times: readonly number[]): void {
+    this.#step(() => {
+      for (const [at, one] of this.#clocks.entries())
+        if (one.isDeferred) one.owed = Math.max(one.owed, times[at]);
+        else one.clock.advance(times[at]);
+    });
   }
 
   /** Tells processors the time of day (ms). Throws as `process()` does. */
@@ -273,8 +289,11 @@ export class Topology {
   #drive(clock: Clock, node: Flow): void {
     this.#timed.add(node);
     const stage = this.#stages.at(-1)!;
-    const advance = (streamTime: number): void => clock.advance(streamTime - node.lagMs);
-    if (this.#deferred.has(node)) this.#onEpochEnd.push(() => advance(stage.streamTime));
+    const own = { clock, isDeferred: this.#deferred.has(node), owed: -Infinity };
+    this.#clocks.push(own);
+    const advance = (streamTime: number): void =>
+      clock.advance(Math.max(streamTime - node.lagMs, own.owed));
+    if (own.isDeferred) this.#onEpochEnd.push(() => advance(stage.streamTime));
     else stage.onStreamTime.push(advance);
   }
 

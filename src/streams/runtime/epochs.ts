@@ -9,7 +9,7 @@ import type { InputRecord, OutputRecord } from "../../dataflow/ports.ts";
 import type { Store } from "../../dataflow/store/store.ts";
 import { Topology, type Epoch, type TopologyOptions } from "../../dataflow/topology.ts";
 import { Fault, messageOf } from "../../errors.ts";
-import type { EpochEnd } from "./changelog-format.ts";
+import type { EpochEnd, Positions } from "./changelog-format.ts";
 import { aheadMsMax, Inputs, type InputsOptions } from "./inputs.ts";
 import { registryOf } from "./registry-calls.ts";
 import type { AppSettings } from "./run-options.ts";
@@ -34,8 +34,15 @@ export interface EpochsOptions
   readonly repartitionTopic?: TopologyOptions["repartitionTopic"];
   /** Why the record is to fail though nothing throws; undefined: it is not. */
   readonly knownFailure?: (record: InputRecord) => unknown;
+  /** Of an epoch that failed, and is run again. */
+  readonly failedAt?: Reached | undefined;
   /** Gives what is written in its place, or null to stop before it. */
   readonly onFailure: (record: InputRecord, error: unknown) => readonly OutputRecord[] | null;
+}
+
+export interface Reached {
+  readonly positions: Positions;
+  readonly clockTimes: readonly number[];
 }
 
 export interface Gathered {
@@ -63,6 +70,8 @@ export class Epochs {
   readonly #isTimed: boolean;
   #bytes = 0;
   #putAside: OutputRecord[] = [];
+  /** Until the inputs are as far again. */
+  #failedAt: Reached | undefined;
   /** Of a source, at any shard: what shards send each other also comes of time passing. Monotonic; null: in this gather(). */
   #lastInputAt: number | null;
 
@@ -78,6 +87,7 @@ export class Epochs {
       world,
     } = options;
     this.#options = options;
+    this.#failedAt = options.failedAt;
     this.#lastInputAt = world.monotonic();
     const rule = time === "highest" ? time : "given";
     this.#topology = new Topology(graph, store, {
@@ -111,6 +121,10 @@ export class Epochs {
     return this.#marks?.heard;
   }
 
+  get reached(): Reached {
+    return { positions: this.inputs.positions, clockTimes: this.#topology.clockTimes };
+  }
+
   async open(): Promise<void> {
     const { graph, client, signal } = this.#options;
     for (const sink of graph.sinks) await sink.prepare?.(registryOf(client, signal));
@@ -134,6 +148,10 @@ export class Epochs {
     if (this.#lastInputAt === null || this.#marks?.isAnyBusy) this.#lastInputAt = world.monotonic();
     if (this.inputs.partitions.every(({ head }) => head === undefined))
       this.#advance(world.monotonic());
+    if (this.#failedAt !== undefined && this.inputs.haveReached(this.#failedAt.positions)) {
+      this.#catchUp(this.#failedAt.clockTimes);
+      this.#failedAt = undefined;
+    }
     if (this.#topology.needsWallClock) byTime(() => this.#topology.punctuate(world.now()));
     return gathered;
   }
@@ -183,6 +201,7 @@ export class Epochs {
       if (isOurs(error)) throw error;
       const instead = this.#options.onFailure(record, error);
       if (instead === null) return recordFault(record, error);
+      if (this.#options.time === "highest") this.#catchUp(this.#topology.clockTimes);
       for (const output of instead) this.#bytes += output.value?.length ?? 0;
       this.#putAside.push(...instead);
       return undefined;
@@ -196,6 +215,13 @@ export class Epochs {
     times.forEach((time, stage) => {
       if (time >= 0) byTime(() => this.#topology.advance(time, stage));
     });
+  }
+
+  /** Time passes again as it did in what has failed. Else, if that was the cause, record after record would be blamed for it. */
+  #catchUp(clockTimes: readonly number[]): void {
+    const timeMax = this.#options.world.now() + aheadMsMax;
+    const credible = clockTimes.map((time) => (time <= timeMax ? time : -Infinity));
+    byTime(() => this.#topology.catchUp(credible));
   }
 
   #ownMark(now: number): Mark {

@@ -7,7 +7,7 @@ import { RivuletError } from "../../../edge/client/client.ts";
 import type { InputRecord, OutputRecord } from "../../dataflow/ports.ts";
 import { messageOf } from "../../errors.ts";
 import { letterHeaders } from "../../records/letter-headers.ts";
-import { epochRecordsMax, placeOf, recordFault, type Gathered } from "./epochs.ts";
+import { epochRecordsMax, placeOf, recordFault, type Gathered, type Reached } from "./epochs.ts";
 
 const refusals = new Set([
   "message_too_large",
@@ -51,6 +51,8 @@ export function deadLetter(
 export class Search {
   /** How many records an epoch may have. */
   countMax = epochRecordsMax;
+  /** Of the last epoch that failed. */
+  failedAt: Reached | undefined;
   /** Among so many of the next records is the one. */
   #suspects = 0;
   #found: { readonly place: string; readonly error: unknown } | null = null;

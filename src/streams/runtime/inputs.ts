@@ -95,6 +95,12 @@ export class Inputs {
     );
   }
 
+  haveReached(positions: Positions): boolean {
+    return this.#topics.every(({ name, partitions }) =>
+      partitions.every((one) => one.position >= (positions[name]?.offsets?.[one.partition] ?? -1)),
+    );
+  }
+
   get partitions(): InputPartition[] {
     return this.#topics.flatMap(({ partitions }) => partitions);
   }

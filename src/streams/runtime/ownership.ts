@@ -153,6 +153,7 @@ export class Ownership {
       start: { ...end, inputs: this.#start },
       repartitionTopic: shards === 1 ? undefined : namesOf(app).repartition,
       knownFailure: search.knownFailure,
+      failedAt: search.failedAt,
       onFailure: (record, error) => this.#putAside(record, error),
     });
     await this.#epochs.open();
@@ -181,6 +182,7 @@ export class Ownership {
     const { search } = this.#parts;
     const refused = (error: unknown): EpochRefused => {
       search.failed(gathered, error);
+      search.failedAt = this.#epochs.reached;
       return new EpochRefused();
     };
     let commit: Commit;

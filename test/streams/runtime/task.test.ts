@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import assert from "node:assert";
 import { join } from "node:path";
 import { aggregate } from "../../../src/dataflow/aggregate.ts";
 import { emit } from "../../../src/dataflow/emit.ts";
@@ -8,6 +9,7 @@ import { map, mapValues } from "../../../src/dataflow/map.ts";
 import { view } from "../../../src/dataflow/ports.ts";
 import { toTable } from "../../../src/dataflow/to-table.ts";
 import { window } from "../../../src/dataflow/window.ts";
+import { messageOf } from "../../../src/errors.ts";
 import { openSqlite } from "../../../src/journal/sqlite.ts";
 import { app, average, sum } from "../../../src/streams/index.ts";
 import { Progress } from "../../../src/streams/runtime/progress.ts";
@@ -227,6 +229,56 @@ test("a record that throws, and one whose result the log refuses, become dead le
     [6, { "__streams.errors.message": expect.stringContaining("message_too_large") }],
   ]);
 });
+
+test.each([1, 5])(
+  "none of %d records is skipped for a result that fell due with it",
+  async (count) => {
+    await using rig = await Rig.start();
+    await rig.client.admin.ensureTopic("in", { partitions: 2 });
+    const bank = app("bank");
+    const value = { encode: () => assert.fail("bad encoder"), decode: () => 0 };
+    const windows = bank.stream("in").groupByKey().window({ size: 10, grace: 0 });
+    windows.count().suppress().to("out", { value });
+    // While records come, the empty partition turns idle: by that alone the window closes, and after a restart it is not idle.
+    let [now, isArmed] = [0, false];
+    const world = { ...systemWorld, monotonic: () => now };
+    const graph = bank.graph;
+    bank.stream("in").peek(() => void (isArmed && ((now += 5_000), (isArmed = false))));
+    const task = rig.run({ graph, world, onError: "skip" });
+    const send = (times: number[]) =>
+      rig.client.send(
+        "in",
+        times.map((timestamp) => ({ key: "a", value: 1, timestamp })),
+        { partition: 0 },
+      );
+    await send([1, 20]);
+    await dealtWith(task, 2);
+    isArmed = true;
+    await send(Array.from({ length: count }, () => 21));
+    expect(await task.done.catch(messageOf)).toBe(
+      "Cannot process what fell due by time: bad encoder",
+    );
+    expect(task.reports.filter(({ failed }) => failed > 0)).toEqual([]);
+  },
+);
+
+test.each(["function", "encoder"])(
+  'nor with time: "highest", where its %s throws',
+  async (which) => {
+    await using rig = await Rig.start();
+    await rig.broker.send(
+      "in",
+      [1, 20, 21].map((timestamp) => ({ key: "a", value: 1, timestamp })),
+    );
+    const bank = app("bank");
+    const bad = () => assert.fail("bad");
+    const counts = bank.stream("in").groupByKey().window({ size: 10, grace: 0 }).count().suppress();
+    if (which === "function") counts.mapValues(bad);
+    else counts.to("out", { value: { encode: bad, decode: bad } });
+    const task = rig.run({ graph: bank.graph, time: "highest", onError: "skip" });
+    expect(await task.done.catch(messageOf)).toBe("Cannot process what fell due by time: bad");
+  },
+);
 
 test("a record with the most headers becomes a dead letter too", async () => {
   await using rig = await Rig.start();
