@@ -6,7 +6,8 @@ import type { CallOptions, Client, Topic } from "../../edge/client/client.ts";
 import { derivedConfigs } from "../derived-placement.ts";
 import { findTopic, hasCode } from "./client-errors.ts";
 
-type Wanted = NonNullable<Parameters<Client["admin"]["ensureTopic"]>[1]> & {
+type Options = NonNullable<Parameters<Client["admin"]["ensureTopic"]>[1]>;
+type Wanted = Options & {
   /** Names of the topics whose records it is to hold, in whatever form. */
   readonly inputs: readonly string[];
 };
@@ -23,13 +24,24 @@ export async function topicOrNew(
   const placement = derivedConfigs(name, await findTopics(client, inputs, wanted));
   const configs = { ...placement, ...wanted.configs };
   try {
-    return await client.admin.ensureTopic(name, { ...wanted, configs });
+    return await ensureDerived(client, name, { ...wanted, configs });
   } catch (error) {
     // Another task or a reader may have made it meanwhile: otherwise, or with configs that this one may not compare.
     const mayBeThere = hasCode(error, "topic_already_exists", "topic_authorization_failed");
     const made = mayBeThere ? await find() : null;
     if (made === null) throw error;
     return made;
+  }
+}
+
+/** As ensureTopic(). Our min.compaction.lag.ms gives way to a node's lower maximum, by which its operator has values erased. */
+export async function ensureDerived(client: Client, name: string, wanted: Options): Promise<Topic> {
+  try {
+    return await client.admin.ensureTopic(name, wanted);
+  } catch (error) {
+    const { "min.compaction.lag.ms": lagMs, ...configs } = wanted.configs ?? {};
+    if (lagMs === undefined || !hasCode(error, "invalid_config")) throw error;
+    return await client.admin.ensureTopic(name, { ...wanted, configs });
   }
 }
 

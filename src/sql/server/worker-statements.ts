@@ -7,7 +7,7 @@
 import { derivedConfigs } from "../../derived-placement.ts";
 import { Fault } from "../../errors.ts";
 import { findTopic, lacksTopic, unless } from "../../jobs/client-errors.ts";
-import { findTopics } from "../../jobs/derived-topics.ts";
+import { ensureDerived, findTopics } from "../../jobs/derived-topics.ts";
 import type { TaskContext } from "../../jobs/task.ts";
 import { plural } from "../../plural.ts";
 import { subjectPath } from "../../records/schema-id.ts";
@@ -145,7 +145,7 @@ class Runner {
     yield { type: "planned", plan };
     const placement = await this.#placementOf(plan);
     for (const { name, replicas: replicationFactor, ...topic } of plan.createTopics)
-      await client.admin.ensureTopic(name, {
+      await ensureDerived(client, name, {
         ...topic,
         configs: { ...topic.configs, ...placement },
         ...(replicationFactor && { replicationFactor }),

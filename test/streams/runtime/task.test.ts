@@ -141,6 +141,17 @@ test("a table's topic is there before its first row, or a consumer would make it
   });
 });
 
+test("a node that promises compaction within the hour still makes a table's topic", async () => {
+  await using rig = await Rig.start({
+    settings: { "log.cleaner.max.compaction.lag.ms": "600000" },
+  });
+  await rig.broker.send("in", keyed("a"));
+  const bank = app("bank");
+  bank.table("in").to("rows");
+  await dealtWith(rig.run({ graph: bank.graph }), 1);
+  expect((await rig.client.admin.describeTopic("rows")).configs["cleanup.policy"]).toBe("compact");
+});
+
 test("a table's topic that somebody else makes a moment before the app does is taken as it is", async () => {
   await using rig = await Rig.start();
   const bank = app("bank");
