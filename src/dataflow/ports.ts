@@ -40,8 +40,9 @@ export interface Source<V> extends Named {
   prepare?(records: readonly InputRecord[], registry: Registry): Promise<void>;
   /** A stream's change: `after` is undefined for a null value. undefined leaves the record out. */
   decode(record: InputRecord): Change<V> | undefined;
-  /** Present if the time that `decode` gives is not the record's timestamp: stream time is to follow this one. -1: it tells none. */
-  timeOf?: ((record: InputRecord) => number) | undefined;
+  /** Present if the time that `decode` gives is not the record's timestamp: stream time is to follow this one. -1: it tells none;
+   *  null: it deletes a row. */
+  timeOf?: ((record: InputRecord) => number | null) | undefined;
 }
 
 /** Where a step's records come from, and what time they have. */

@@ -125,15 +125,18 @@ export class Topology {
   }
 
   /**
-   * What a record counts for in stream time and in the order of inputs, ms; -1: nothing. Of several sources of its topic, those
+   * What a record counts for in stream time and in the order of inputs, ms; -1: nothing; null: see Source.timeOf. Of several sources of its topic, those
    * that move stream time decide, and the lowest: a later time would close the other's windows. Throws what a decoder throws.
    */
-  timeOf(record: InputRecord): number {
+  timeOf(record: InputRecord): number | null {
     const givers = this.#timeGivers.get(record.topic);
     if (givers === undefined) return record.timestamp;
     let lowest = Infinity;
-    for (const { timeOf } of givers)
-      lowest = Math.min(lowest, timeOf?.(record) ?? record.timestamp);
+    for (const { timeOf } of givers) {
+      const time = timeOf === undefined ? record.timestamp : timeOf(record);
+      if (time === null) return null;
+      lowest = Math.min(lowest, time);
+    }
     return lowest;
   }
 

@@ -180,7 +180,7 @@ export class Driver {
       headers: written.headers ?? [],
     };
     if (this.#options.time !== "highest" && this.#topology.timedTopics.includes(record.topic))
-      this.#topology.advance(this.#topology.timeOf(record));
+      this.#topology.advance(this.#topology.timeOf(record) ?? -1);
     this.#topology.process(record);
   }
 }

@@ -114,7 +114,7 @@ export class Topics {
 }
 
 /** A tombstone's timestamp may be today's among last year's events, and would close their windows. */
-const toldTimeOf = ({ after, time }: Change): number => (after === undefined ? -1 : time);
+const toldTimeOf = ({ after, time }: Change): number | null => (after === undefined ? null : time);
 
 /** Other serdes may pass bytes on as they are, which then need the header with their schema's id. */
 const framedParts = (serdes: Serdes) => recordParts.filter((part) => serdes[part].schemas);

@@ -129,7 +129,7 @@ export function topicReader(source: Stored, wiring: Wiring): Reader<Row> {
       quietTimeOf &&
       ((record) => {
         const { key, value } = codec.decode(record);
-        return (value && quietTimeOf(key, value)) ?? -1;
+        return value === null ? null : (quietTimeOf(key, value) ?? -1);
       }),
   };
 }

@@ -18,9 +18,8 @@ export interface TimedRecord extends InputRecord {
   rank: number;
 }
 
-/** Of a topic whose times lie in the values. */
-export const isUntimedTombstone = ({ value, time }: TimedRecord): boolean =>
-  value === null && time < 0;
+/** Of a topic whose times lie in the values; also a value that is read as null. It alone has a rank and no time. */
+const isUntimedTombstone = ({ rank, time }: TimedRecord): boolean => time < 0 && rank >= 0;
 
 interface Start {
   readonly offset: number;

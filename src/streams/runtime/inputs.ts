@@ -9,12 +9,7 @@ import type { Graph } from "../../dataflow/graph.ts";
 import type { InputRecord } from "../../dataflow/ports.ts";
 import type { World } from "../../world.ts";
 import type { Positions } from "./changelog-format.ts";
-import {
-  idleMs,
-  isUntimedTombstone,
-  type InputPartition,
-  type PartitionGroup,
-} from "./input-partition.ts";
+import { idleMs, type InputPartition, type PartitionGroup } from "./input-partition.ts";
 import { InputTopic, type Surroundings } from "./input-topic.ts";
 import { registryOf } from "./registry-calls.ts";
 import { isMark, type Mark } from "./stream-time.ts";
@@ -32,7 +27,7 @@ export interface InputsOptions {
   /** Those whose records move stream time. */
   readonly timedTopics: readonly string[];
   /** See Topology.timeOf(). */
-  readonly timeOf: (record: InputRecord) => number;
+  readonly timeOf: (record: InputRecord) => number | null;
   readonly positions: Positions;
   /** Topics whose state was not kept: what lies before their positions is read again, before any other input. */
   readonly readAgain?: readonly string[] | undefined;
@@ -217,9 +212,9 @@ export class Inputs {
           for (const record of records) {
             // By its timestamp a mark would wait for a whole backlog of the sources.
             const time = sources.length === 0 && isMark(record) ? 0 : this.#timeOf(record);
-            record.time = record.rank = time <= timeMax ? time : -1;
-            if (isUntimedTombstone(record) && record.timestamp <= timeMax)
-              record.rank = record.timestamp;
+            const rank = time ?? record.timestamp;
+            record.rank = rank <= timeMax ? rank : -1;
+            record.time = time === null ? -1 : record.rank;
           }
         },
       },
@@ -229,7 +224,7 @@ export class Inputs {
     return topic;
   }
 
-  #timeOf(record: InputRecord): number {
+  #timeOf(record: InputRecord): number | null {
     try {
       return this.#options.timeOf(record);
     } catch {

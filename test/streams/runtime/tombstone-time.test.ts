@@ -37,11 +37,11 @@ test("one of today closes no window of a backfill", async () => {
   expect(await resultsOf(shop, rig)).toEqual([1, 2]);
 });
 
-test("a replay deletes a row when it was deleted", async () => {
+test.each([null, "null"])("a replay deletes a row when %p deleted it", async (value) => {
   await using rig = await Rig.start();
   await rig.broker.send("prices", [
     { key: "a", value: 10, timestamp: 10 },
-    { key: "a", value: null, timestamp: 30 },
+    { key: "a", value, timestamp: 30 },
     { key: "a", value: 50, timestamp: 50 },
   ]);
   await rig.broker.send(
