@@ -78,6 +78,8 @@ const groupPartitionsMax = 250;
 const loneReads = { max: 64, countedMs: 1_000 };
 /** New partitions are noticed within so long. */
 const waitMs = 20_000;
+/** And of a topic that has had records in that time: stream time goes on without the new ones, whose records it makes late. */
+const busyLookMs = 1_000;
 /** A partition that has not answered for so long beyond its wait is out of reach. Then the time doubles: its next record may
  *  be too large for the line. Thousands take longer from the disk. */
 const patienceMs = { first: 5_000, perPartition: 5, max: 30_000 };
@@ -95,6 +97,7 @@ export class InputTopic {
   /** The others' too. */
   #partitionCount = 0;
   #describedAt = -Infinity;
+  #recordsCameAt = -Infinity;
   #isDescribing = false;
 
   constructor(choice: TopicChoice, around: Surroundings) {
@@ -127,8 +130,9 @@ export class InputTopic {
   read(doubtTick = 0, groups: readonly PartitionGroup[] = this.groups): void {
     const { world, signal } = this.#around;
     if (signal.aborted) return;
-    const isDue =
-      world.monotonic() - this.#describedAt > (this.#topicId === null ? againMs : waitMs);
+    const now = world.monotonic();
+    const lookMs = now - this.#recordsCameAt < waitMs ? busyLookMs : waitMs;
+    const isDue = now - this.#describedAt > (this.#topicId === null ? againMs : lookMs);
     // Work that is done at once wakes the task, which would ask again and never let an answer in.
     if (isDue && !this.#isDescribing) this.#inBackground(this.#describe());
     for (const group of groups) {
@@ -264,6 +268,7 @@ export class InputTopic {
       const own = Map.groupBy(records, ({ partition }) => partition);
       const bounds = new Map(page.partitions.map((one) => [one.partition, one]));
       const at = { askedTick, tick: this.#around.tick(), now: world.monotonic() };
+      if (records.length > 0) this.#recordsCameAt = at.now;
       for (const one of wanted)
         one.receive(own.get(one.partition) ?? [], bounds.get(one.partition)!, at);
     } catch (error) {

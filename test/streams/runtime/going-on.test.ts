@@ -118,6 +118,20 @@ test("a backlog for a slow function does not hold the thread for a member's sess
   expect(task.reports[1].records * 20).toBeLessThan(2_000);
 });
 
+test("partitions that are added to a busy input are read a second later", async () => {
+  await using rig = await Rig.start();
+  await rig.broker.send("in", { value: 1 });
+  const bank = app("bank");
+  bank.stream("in").to("out");
+  let now = 0;
+  const task = rig.run({ graph: bank.graph, world: { ...systemWorld, monotonic: () => now } });
+  await dealtWith(task, 1);
+  await rig.client.admin.addPartitions("in", 2);
+  await rig.client.send("in", { value: 2 }, { partition: 1 });
+  now = 1_001;
+  await dealtWith(task, 2);
+});
+
 test("positions that stand still are told again before the group forgets them", async () => {
   await using rig = await Rig.start();
   const { client } = rig;
