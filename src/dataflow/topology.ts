@@ -107,7 +107,6 @@ export class Topology {
       this.#timed.has(node) && node.placement !== "all" ? origin : [],
     );
     const ordering = [...this.#origins.values()].filter(({ timeOf }) => timeOf);
-    const byTopic = (origins: readonly Origin[]) => Map.groupBy(origins, ({ topic }) => topic);
     this.#timeGivers = new Map([...byTopic(ordering), ...byTopic(this.#timedOrigins)]);
   }
 
@@ -316,6 +315,8 @@ export class Topology {
     };
   }
 }
+
+const byTopic = (origins: readonly Origin[]) => Map.groupBy(origins, ({ topic }) => topic);
 
 function lastOfEach(changes: readonly ViewChange[]): ViewChange[] {
   return [...new Map(changes.map((change) => [`${change.view}\0${change.id}`, change])).values()];

@@ -241,13 +241,15 @@ test("a record that throws, and one whose result the log refuses, become dead le
   ]);
 });
 
+const bad = () => assert.fail("bad");
+
 test.each([1, 5])(
   "none of %d records is skipped for a result that fell due with it",
   async (count) => {
     await using rig = await Rig.start();
     await rig.client.admin.ensureTopic("in", { partitions: 2 });
     const bank = app("bank");
-    const value = { encode: () => assert.fail("bad encoder"), decode: () => 0 };
+    const value = { encode: bad, decode: bad };
     const windows = bank.stream("in").groupByKey().window({ size: 10, grace: 0 });
     windows.count().suppress().to("out", { value });
     // While records come, the empty partition turns idle: by that alone the window closes, and after a restart it is not idle.
@@ -266,9 +268,7 @@ test.each([1, 5])(
     await dealtWith(task, 2);
     isArmed = true;
     await send(Array.from({ length: count }, () => 21));
-    expect(await task.done.catch(messageOf)).toBe(
-      "Cannot process what fell due by time: bad encoder",
-    );
+    expect(await task.done.catch(messageOf)).toBe("Cannot process what fell due by time: bad");
     expect(task.reports.filter(({ failed }) => failed > 0)).toEqual([]);
   },
 );
@@ -282,7 +282,6 @@ test.each(["function", "encoder"])(
       [1, 20, 21].map((timestamp) => ({ key: "a", value: 1, timestamp })),
     );
     const bank = app("bank");
-    const bad = () => assert.fail("bad");
     const counts = bank.stream("in").groupByKey().window({ size: 10, grace: 0 }).count().suppress();
     if (which === "function") counts.mapValues(bad);
     else counts.to("out", { value: { encode: bad, decode: bad } });
