@@ -78,6 +78,18 @@ test.each(["s2s/proto", "text/event-stream"])(
   },
 );
 
+test("a stream that an append makes gets the configuration in s2-stream-config", async () => {
+  const line = "POST /streams/kept/records";
+  const append = (config: string) =>
+    clientOf(node.url, node.admin, { "s2-stream-config": config })(line, { records: [{}] });
+  for (const wrong of ["{", "7", '{"retention":1}', '{"retention_policy":{}}'])
+    expect((await append(wrong)).status).toBeWithin(400, 423);
+  expect((await ask("GET /streams/kept")).status).toBe(404);
+  expect((await append('{"retention_policy":{"infinite":{}}}')).status).toBe(200);
+  expect((await append('{"retention_policy":{"age":1}}')).status).toBe(200);
+  expect((await ask("GET /streams/kept"))["retention_policy"]).toEqual({ infinite: {} });
+});
+
 test("a session ends with an error at another door's record that no frame can hold", async () => {
   await ask("POST /streams/huge/records", { records: [{ body: "hello" }] });
   const authorization = `Bearer ${node.admin}`;

@@ -4,14 +4,13 @@ import { Buffer } from "node:buffer";
 import { hash } from "node:crypto";
 import type { Action } from "../../../../src/authorize.ts";
 import type { Basin, Stream } from "../../../../src/s2/catalog.ts";
-import { s2Error } from "../../../../src/s2/errors.ts";
 import { topicOf, topicPrefixOf } from "../../../../src/s2/names.ts";
 import { unknownStream, type Provision, type Provisioned } from "../../../../src/s2/streams.ts";
 import type { HttpAnswer } from "../../../http/message.ts";
 import { respond } from "../../response-headers.ts";
 import { basinOf, demand, jsonOf, numberOf, payForMutation, streamFor, type Call } from "./call.ts";
 import { basinConfigShape, ensureBasinShape, newBasinShape } from "./shapes.ts";
-import { newStreamShape, streamConfigShape } from "./shapes.ts";
+import { newStreamShape, streamConfigShape, supported } from "./shapes.ts";
 
 const pageMax = 1_000;
 
@@ -132,20 +131,6 @@ const ensuring = (config: object | null | undefined): Provision => ({
   config: supported(config ?? {}),
   requestHash: null,
 });
-
-/** The configuration of a basin or a stream, unless it asks for what its shape cannot refuse. */
-function supported(config: object): object {
-  const { stream_cipher, default_stream_config, retention_policy } = config as Record<
-    string,
-    object | null | undefined
-  >;
-  if (stream_cipher)
-    throw s2Error("invalid", "stream_cipher is not supported: encrypt the bodies yourself");
-  if (retention_policy && Object.keys(retention_policy).length !== 1)
-    throw s2Error("invalid", "retention_policy is either age or infinite");
-  if (default_stream_config) supported(default_stream_config);
-  return config;
-}
 
 /** Of what the caller may describe, in the order of the names' bytes. */
 function pageOf<Row extends { readonly name: string }>(

@@ -4,6 +4,7 @@
 // Everything here throws an S2Error or a Fault.
 
 import type { Action } from "../../../../src/authorize.ts";
+import { parseAnyNames } from "../../../../src/bytes/numeric-names.ts";
 import { decodeUtf8 } from "../../../../src/bytes/unicode.ts";
 import { clipped } from "../../../../src/clipped.ts";
 import { granted } from "../../../../src/errors.ts";
@@ -65,8 +66,22 @@ export async function bodyOf({ http }: Call): Promise<Uint8Array> {
 
 /** The body, which has the schema's shape; none, and null, count as {}. */
 export async function jsonOf(call: Call, schema: Schema): Promise<object> {
-  const value = (await parsed(call, await bodyOf(call))) ?? {};
-  const [fault] = faultsOf(schema, value, "body");
+  return shaped((await parsed(call, await bodyOf(call))) ?? {}, schema, "body");
+}
+
+/** The header's JSON, which has the schema's shape; none, and null, count as {}. */
+export function headerJsonOf({ http }: Call, name: string, schema: Schema): object {
+  let value: unknown;
+  try {
+    value = parseAnyNames(http.context.headers[name] ?? "null");
+  } catch {
+    throw s2Error("bad_header", `The header ${name} is not JSON`);
+  }
+  return shaped(value ?? {}, schema, name);
+}
+
+function shaped(value: object, schema: Schema, name: string): object {
+  const [fault] = faultsOf(schema, value, name);
   if (fault === undefined) return value;
   throw s2Error("invalid", fault);
 }

@@ -1,5 +1,6 @@
 // The shapes of S2's JSON bodies.
 
+import { s2Error } from "../../../../src/s2/errors.ts";
 import { batchLimits, headersMax } from "../../../../src/s2/records.ts";
 import { listOf, request, type Schema } from "../../../contract/json-schema.ts";
 
@@ -34,6 +35,20 @@ export const basinConfigShape = object({
   create_stream_on_append: flag,
   create_stream_on_read: flag,
 });
+
+/** The configuration of a basin or a stream, unless it asks for what its shape cannot refuse. */
+export function supported(config: object): object {
+  const { stream_cipher, default_stream_config, retention_policy } = config as Record<
+    string,
+    object | null | undefined
+  >;
+  if (stream_cipher)
+    throw s2Error("invalid", "stream_cipher is not supported: encrypt the bodies yourself");
+  if (retention_policy && Object.keys(retention_policy).length !== 1)
+    throw s2Error("invalid", "retention_policy is either age or infinite");
+  if (default_stream_config) supported(default_stream_config);
+  return config;
+}
 
 const place = { ...text, maxLength: 64 };
 const ofBasin = { config: basinConfigShape, location: place, scope: place };

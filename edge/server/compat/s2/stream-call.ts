@@ -10,7 +10,8 @@ import type { HttpAnswer } from "../../../http/message.ts";
 import { LongPoll } from "../../long-poll.ts";
 import { respond } from "../../response-headers.ts";
 import { readableOf } from "../../streamed.ts";
-import { payForMutation, streamFor, type Call } from "./call.ts";
+import { headerJsonOf, payForMutation, streamFor, type Call } from "./call.ts";
+import { streamConfigShape, supported } from "./shapes.ts";
 import type { Format } from "./wire.ts";
 
 export const sessionType = "s2s/proto";
@@ -30,8 +31,9 @@ export async function streamOf(call: Call, action: "write" | "read" | "describe"
   if (!(action === "write" ? config.create_stream_on_append : config.create_stream_on_read))
     throw unknownStream(name);
   streamFor(call, "create");
+  const given = supported(headerJsonOf(call, "s2-stream-config", streamConfigShape));
   await payForMutation(call);
-  return (await s2.streams.provision(name, { mode: "keep", config: {}, requestHash: null })).row;
+  return (await s2.streams.provision(name, { mode: "keep", config: given, requestHash: null })).row;
 }
 
 export function formatOf({ http }: Call): Format {
