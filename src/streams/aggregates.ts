@@ -161,7 +161,7 @@ function extreme<V, C>(of: (value: V) => C, pick: (a: C, b: C) => C): Aggregate<
 
 /** Records may belie their type, and one text or NaN would spoil a total for good. null and booleans add up as in JavaScript. */
 function summand(value: number): number {
-  const added: unknown = 0 + synchronous(value);
+  const added: unknown = typeof value === "bigint" ? value : 0 + synchronous(value);
   if (typeof added === "number" && !Number.isNaN(added)) return added;
   const found = Number.isNaN(value) ? "NaN" : typeof value;
   throw new TypeError(`Cannot add to a sum or average: the value must be a number, got ${found}`);

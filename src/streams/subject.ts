@@ -4,9 +4,10 @@
 // written by the subject's version as it is when the app starts. The codecs are loaded when the first schema is.
 
 import { bytesOf } from "../bytes/unicode.ts";
+import { clipped } from "../clipped.ts";
 import type { Registry } from "../dataflow/ports.ts";
 import { frame, splitId, subjectPath, type SchemaId } from "../records/schema-id.ts";
-import type { Codec } from "../registry/codec.ts";
+import { Mismatch, type Codec } from "../registry/codec.ts";
 import type { SchemaSource, SchemaType } from "../registry/format.ts";
 import { fetchSource, sourceFetcher, type Stored } from "../registry/schema-body.ts";
 import { decodeWithOrigin, encodeByOrigin, type Registered } from "./origins.ts";
@@ -25,7 +26,11 @@ export function subject<T = unknown>(name: string, { version }: SubjectOptions =
   return {
     encode(value) {
       if (standIn !== undefined) return standIn.encode(value);
-      return frame(writer!.id, encodeByOrigin(writer!, value));
+      try {
+        return frame(writer!.id, encodeByOrigin(writer!, value));
+      } catch (thrown) {
+        throw placed(thrown, `Cannot write a record of ${name} by schema ${writer!.id}`);
+      }
     },
     decode(payload) {
       const framed = splitId(bytesOf(payload));
@@ -37,7 +42,11 @@ export function subject<T = unknown>(name: string, { version }: SubjectOptions =
         throw new TypeError(
           `Cannot read a record: the registry has no schema ${framed.id}, or the app may not describe its subject`,
         );
-      return decodeWithOrigin(reader, framed.payload) as T;
+      try {
+        return decodeWithOrigin(reader, framed.payload) as T;
+      } catch (thrown) {
+        throw placed(thrown, `Cannot read a record of ${name} by schema ${framed.id}`);
+      }
     },
     schemas: {
       async prepareToRead(payloads, registry) {
@@ -55,6 +64,12 @@ export function subject<T = unknown>(name: string, { version }: SubjectOptions =
       doWithout: () => void (standIn = json<T>()),
     },
   };
+}
+
+/** A Mismatch's own message names neither the field nor the schema. */
+function placed(thrown: unknown, action: string): unknown {
+  if (!(thrown instanceof Mismatch)) return thrown;
+  return new TypeError(`${action}: ${clipped(thrown.path) || "it"} ${thrown.message}`);
 }
 
 const heldMax = 16;

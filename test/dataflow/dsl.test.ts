@@ -208,6 +208,7 @@ describe("aggregates", () => {
   test.each([
     ["12.50", "string"],
     [undefined, "undefined"],
+    [2n ** 60n, "bigint"],
   ])("a record with %p for a number fails, and spoils no total", (total, found) => {
     for (const [aggregate, result] of [
       [sum, 4],

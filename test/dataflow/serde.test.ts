@@ -105,6 +105,9 @@ test("subject() reads and writes what another Avro library does, by a node's reg
   await serde.schemas!.prepareToRead([unknown, theirs, "text"], registry);
   await serde.schemas!.prepareToWrite(registry);
   expect([serde.decode(theirs), serde.encode({ total: 300 })]).toEqual([{ total: 300 }, theirs]);
+  expect(() => serde.encode({ total: 1, note: "" })).toThrow(
+    `Cannot write a record of orders-value by schema ${id}: /note is not a field of Order`,
+  );
   expect(() => serde.decode(unknown)).toThrow("the registry has no schema 99");
   expect(() => serde.decode("text")).toThrow("must begin with a schema's id");
 });
