@@ -101,6 +101,10 @@ describe("a pull query", () => {
     ["SELECT TRANSFORM(ARRAY[5], id => id + 1), id + 1 FROM wide GROUP BY id + 1", [[[6], 2]]],
     ["SELECT TRANSFORM(ARRAY[5], n => n + SUM(id)) FROM wide", [[[6]]]],
     ["SELECT TRANSFORM(ARRAY[5], id => id + (SELECT MAX(id) FROM wide)) FROM wide", [[[6]]]],
+    [
+      "SELECT MAX(TRANSFORM(ARRAY[5], id => id)[1]), MAX(TRANSFORM(ARRAY[5], id => wide.id)[1]) FROM wide",
+      [[5, 1]],
+    ],
     ["SELECT key, total FROM scores WHERE total > 6 OR isNew", [["b", 7.5]]],
     [
       "SELECT EXTRACTJSONFIELD(meta, '$.level'), total FROM scores WHERE key <> 'b'",

@@ -119,13 +119,17 @@ export class Groups {
     return { index: slot, type: aggregate.type };
   }
 
-  /** The same for `o.id + 1` and `id + 1`. */
-  #spelling(node: Expression): string {
-    const resolved = rewrite(node, (part) => {
-      const found = part.kind === "column" ? this.#frame.find(part) : undefined;
-      return found && { kind: "column", source: found.input.alias, name: String(found.at) };
-    });
-    return printExpression(resolved);
+  /** The same for `o.id + 1` and `id + 1`, unless that is the argument of a lambda. */
+  #spelling(whole: Expression): string {
+    const resolved = (node: Expression, hidden: readonly string[]): Expression =>
+      rewrite(node, (part) => {
+        if (part.kind === "lambda")
+          return { ...part, body: resolved(part.body, [...hidden, ...part.parameters]) };
+        if (part.kind !== "column" || isParameterOf(part, hidden)) return undefined;
+        const found = this.#frame.find(part);
+        return found && { kind: "column", source: found.input.alias, name: String(found.at) };
+      });
+    return printExpression(resolved(whole, []));
   }
 }
 
