@@ -3,6 +3,7 @@
 import { reservedWords } from "./cursor.ts";
 import { unitMs } from "./query-grammar.ts";
 import type {
+  Call,
   ColumnSyntax,
   CreateAs,
   CreateSource,
@@ -334,12 +335,26 @@ export function printName(name: string): string {
 const string = (value: string): string => `'${value.replaceAll("'", "''")}'`;
 
 /** How tightly each kind binds: what binds less tightly than its place wants gets brackets. */
-const [or, and, not, predicate, sum, product, sign, tightest] = [0, 1, 2, 3, 4, 5, 6, 7];
+const [or, and, not, predicate, chain, sum, product, sign, tightest] = [0, 1, 2, 3, 4, 5, 6, 7, 8];
+
+const isConcatenation = (e: Expression): e is Call =>
+  e.kind === "call" &&
+  e.name === "CONCAT" &&
+  e.args.length === 2 &&
+  !e.distinct &&
+  e.args.every(({ kind }) => kind !== "lambda");
+
+/** `a || b || c`. As calls within each other, a long one would be nested too deep for the parser. */
+const isChain = (e: Expression): boolean => isConcatenation(e) && isConcatenation(e.args[0]);
+
+const chainText = (e: Expression): string =>
+  isConcatenation(e) ? `${chainText(e.args[0])} || ${atLeast(sum, e.args[1])}` : atLeast(sum, e);
 
 function bindingOf(e: Expression): number {
   if (e.kind === "logical") return e.operator === "OR" ? or : and;
   if (e.kind === "arithmetic") return e.operator === "+" || e.operator === "-" ? sum : product;
   if (e.kind === "not") return not;
+  if (isChain(e)) return chain;
   if (e.kind === "sign" || ("text" in e && e.text.startsWith("-"))) return sign;
   return ["comparison", "isNull", "between", "in", "inQuery", "like"].includes(e.kind)
     ? predicate
@@ -361,7 +376,7 @@ export function printExpression(e: Expression): string {
       return `NOT ${atLeast(not, e.operand)}`;
     case "sign":
       // Without brackets, the minus would become part of a number.
-      return e.operator + atLeast("text" in e.operand ? Infinity : tightest, e.operand);
+      return e.operator + atLeast(tightest, e.operand).replace(/^[\d.].*/s, "($&)");
     case "isNull":
       return words(atLeast(sum, e.operand), "IS", e.negated && "NOT", "NULL");
     case "between":
@@ -383,6 +398,7 @@ export function printExpression(e: Expression): string {
     case "field":
       return `${atLeast(tightest, e.base)}->${printName(e.name)}`;
     case "call":
+      if (isChain(e)) return chainText(e);
       if (e.name === "COUNT" && e.args.length === 0) return "COUNT(*)";
       return `${printName(e.name)}(${words(e.distinct && "DISTINCT", list(e.args, printExpression))})`;
     case "lambda":

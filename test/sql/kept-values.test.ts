@@ -264,3 +264,22 @@ test("replacing a view names the queries that go on with its former SELECT", asy
   await sandbox.run("INSERT INTO s VALUES (0, 0, 1), (0, 0, 10);");
   expect(await outOf(sandbox)).toEqual(["[10]"]);
 });
+
+test("a query with a long chain of || starts from its stored text", async () => {
+  const chain = Array.from({ length: 60 }, () => "CAST(v AS STRING)").join(" || ',' || ");
+  const sandbox = await after(`
+    CREATE STREAM out AS SELECT ${chain} AS line FROM s;
+    INSERT INTO s VALUES (1, 2, 3);`);
+  expect(await outOf(sandbox)).toEqual([`["${"3,".repeat(59)}3"]`]);
+});
+
+test.each([
+  ["half of an emoji", "?", "\ud83d"],
+  ["a field without a name", "?", { "": 1 }],
+  ["more than a text may hold", `ARRAY[${"$1, ".repeat(20)}$1]`, "x".repeat(50_000)],
+])("a query is not stored with a parameter that is %s", async (_name, item, value) => {
+  const sandbox = await after("");
+  const creation = sandbox.run(`CREATE STREAM out AS SELECT ${item} AS x FROM s`, [value]);
+  expect(await creation.catch(String)).toContain("Cannot keep the query");
+  expect(sandbox.catalogue.queries.size).toBe(0);
+});

@@ -68,6 +68,7 @@ const { any: expressions } = fc.letrec<{ any: Expression; leaf: Expression; node
         binary("logical", "AND", "OR"),
         of("sign", { operator: fc.constantFrom("+", "-"), operand: part }),
         of("not", { operand: part }),
+        of("call", { name: fc.constant("CONCAT"), args: fc.tuple(part, part) }),
         of("isNull", { operand: part, negated: fc.boolean() }),
         of("between", { operand: part, low: part, high: part }),
         of("like", { operand: part, pattern: part }),

@@ -14,7 +14,7 @@ import {
 import { typeOfNumeral } from "../decimal.ts";
 import { fail } from "../errors.ts";
 import type { ChangePlan, Planning } from "../plan.ts";
-import { printName, printQuery } from "../printer.ts";
+import { printName } from "../printer.ts";
 import type { CreateAs, InsertSelect, Query } from "../syntax.ts";
 import { dayMs } from "../time-text.ts";
 import { sameType, type Column } from "../types.ts";
@@ -30,7 +30,7 @@ import {
   replacedQuery,
 } from "./replace.ts";
 import { topicResult, viewResult, type Result } from "./result.ts";
-import { analyse, type Dialect, type Output } from "./select.ts";
+import { analyse, storedText, type Dialect, type Output } from "./select.ts";
 import { inputsOf, readsOf, sourcesOf, type Step } from "./steps.ts";
 import {
   checkOwnSchemas,
@@ -127,7 +127,7 @@ function queryOf(
 ): Omit<PersistentQuery, "id" | "role" | "sink"> {
   return {
     text,
-    select: printQuery(query),
+    select: storedText(query),
     reads: readsOf(step, catalogue.sources),
     from: startOf(settings) ?? "earliest",
     settings,

@@ -15,9 +15,9 @@ import {
 } from "../catalogue.ts";
 import { compileTableFunction } from "../calls.ts";
 import { compileCondition, typeOf } from "../compile.ts";
-import { fail } from "../errors.ts";
+import { fail, SqlError } from "../errors.ts";
 import { parseStatement } from "../parser.ts";
-import { printExpression, printName } from "../printer.ts";
+import { printExpression, printName, printQuery } from "../printer.ts";
 import type {
   ColumnReference,
   Expression,
@@ -249,6 +249,21 @@ function recomputed(view: Source, alias: string, context: Context): Input {
     alias,
   );
   return input.step.kind === "project" ? { ...input, step: { ...input.step, view } } : input;
+}
+
+/** For `reopened()`. Throws SqlError where that could not read it, as with some parameters: the query would never start. */
+export function storedText(query: Query): string {
+  const text = printQuery(query);
+  try {
+    parseStatement(text);
+  } catch (error) {
+    if (!(error instanceof SqlError)) throw error;
+    fail(
+      "invalid_statement",
+      `Cannot keep the query as a text, with its parameters and types put in. ${error.message}`,
+    );
+  }
+  return text;
 }
 
 /** A query that was stored, as `analyse()` takes it. */
