@@ -88,6 +88,30 @@ test("a replacement cannot move a name that an aggregate of a table uses", async
   expect(await sandbox.run(sumOf("a AS y, b AS x")).catch(String)).toContain("drop it first");
 });
 
+test("a replacement cannot move an aggregate of a table into a subquery, or out", async () => {
+  const select = "SELECT a, b, COUNT(*) AS n FROM t GROUP BY a, b";
+  const both = [select, `SELECT * FROM (${select})`];
+  for (const [old, next] of [both, both.toReversed()]) {
+    const sandbox = await after(`
+      CREATE TABLE t (k INT PRIMARY KEY, a INT, b INT) ${topic("t")};
+      CREATE TABLE out AS ${old};`);
+    const replacing = sandbox.run(`CREATE OR REPLACE TABLE out AS ${next}`);
+    expect(await replacing.catch(String)).toContain("drop it first");
+  }
+});
+
+test("a replacement that moves the name in a filter has a new filter", async () => {
+  const viewOf = (list: string): string =>
+    `CREATE OR REPLACE VIEW out AS SELECT k, x FROM (SELECT k, ${list} FROM t) WHERE x > 0;`;
+  const sandbox = await after(`
+    CREATE TABLE t (k INT PRIMARY KEY, a INT, b INT) ${topic("t")};
+    ${viewOf("a AS x, b AS y")}
+    INSERT INTO t VALUES (1, 5, 0);
+    ${viewOf("a AS y, b AS x")}
+    INSERT INTO t VALUES (1, 0, 0);`);
+  expect(sandbox.views.get("OUT")!.size).toBe(0);
+});
+
 const windowed = (name: string, size: string): string =>
   `CREATE STREAM ${name} (k INT KEY, v INT) ${topic(name, `format='JSON', window_type='TUMBLING', window_size='${size}'`)};`;
 

@@ -105,7 +105,12 @@ export function inheritance(
       "invalid_statement",
       "What replaces a query must give its aggregates values of the same types. To change those, drop it first",
     );
-  const [before, now] = [old, step].map((each) => lastStepsOf(each).map(describeStep));
+  if (!isDeepStrictEqual(groupRulesOf(old), groupRulesOf(step)))
+    fail(
+      "invalid_statement",
+      "What replaces a query cannot move an aggregate of a table into a subquery or out of it, for only there is NULL a group. To do that, drop it first",
+    );
+  const [before, now] = [old, step].map((each) => lastStepsOf(each).map(meaningOf));
   const isRefiltered =
     step.yields === "table" && (replaced.isRefiltered || !isDeepStrictEqual(before, now));
   return { id: replaced.id, ...(isRefiltered && { isRefiltered }) };
@@ -130,10 +135,21 @@ function stateOf(top: Step): unknown[] {
     // A join stores its inputs' rows, and an aggregate of a table must take back exactly what it once added.
     const isBound = step.kind === "join" || step.input.yields === "table";
     const inputs = isBound ? inputsOf(step).flatMap(stepsOf) : [];
-    const made = inputs.map((each) => [describeStep(each), each.kind === "project" && each.slots]);
-    return [describeStep(step), step.kind === "rekey" ? [] : step.slots, made];
+    return [describeStep(step), step.kind === "rekey" ? [] : step.slots, inputs.map(meaningOf)];
   });
 }
+
+/** With the names that a subquery gives, by which the steps behind it go. */
+const meaningOf = (step: Step): unknown => [
+  describeStep(step),
+  step.kind === "project" && step.slots,
+];
+
+/** A row must be taken back by the rule by which it was added or left out. */
+const groupRulesOf = (top: Step): boolean[] =>
+  stepsOf(top).flatMap((step) =>
+    step.kind === "aggregate" && step.input.yields === "table" ? [step.standard] : [],
+  );
 
 /** A subquery may change them under the same names. Only a plain COUNT keeps nothing of its values. */
 function aggregatedTypes(top: Step, environment: Environment): unknown[] {
