@@ -69,6 +69,8 @@ export function compileTableFunction(call: Call, scope: Scope): TableFunction {
   const definition = generator.definition(call.name);
   if (definition.kind !== "table")
     fail("invalid_statement", `${definition.name} is no table function`);
+  if (call.distinct && !scope.isStored)
+    fail("invalid_statement", `DISTINCT is for aggregates, and ${definition.name} is none`);
   const application = generator.application<Computation>(call, definition);
   const code = generator.invocation({ ...application, result: arrayOf(application.result) });
   const evaluate = generator.program.finish([code], "value");

@@ -307,3 +307,8 @@ test.each([
   expect(await creation.catch(String)).toContain("Cannot keep the query");
   expect(sandbox.catalogue.queries.size).toBe(0);
 });
+
+test("a table function refuses DISTINCT", async () => {
+  const creation = after("CREATE STREAM out AS SELECT EXPLODE(DISTINCT ARRAY[a, b]) AS x FROM s");
+  expect(await creation.catch(String)).toContain("DISTINCT is for aggregates");
+});

@@ -8,7 +8,7 @@ import { quoted, type Long } from "../values.ts";
 import { scalar, type Computations } from "./definition.ts";
 
 const shifts = {
-  DATE: (days: number, ms: number) => Math.trunc((days * dayMs + ms) / dayMs) + 0,
+  DATE: (days: number, ms: number) => Math.trunc(instant(days * dayMs + ms) / dayMs) + 0,
   TIME: (time: number, ms: number) => timeOfDay(time + ms),
   TIMESTAMP: (time: number, ms: number) => instant(time + ms),
 };
