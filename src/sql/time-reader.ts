@@ -192,9 +192,11 @@ class Reader {
     const found = (name ?? offset)?.[0];
     if (found === undefined) return false;
     const upper = found.toUpperCase();
+    this.at += found.length;
+    // "+0800 CST", "+01:00[Europe/Paris]": the offset is exact, where a name may mean two places or two hours.
+    if (name !== null && this.zone?.isFixed === true) return true;
     this.zone = zoneOf(offsetIn(upper) === undefined ? (regionOf.get(upper) ?? found) : upper);
     if (winterNames.has(upper)) this.zone = inWinter(this.zone);
-    this.at += found.length;
     return true;
   }
 }
