@@ -49,6 +49,8 @@ export function cellOf(type: SqlType): (value: Value) => Cell {
     if (cellType === "json") return JSON.stringify(value, tagged);
     if (typeof value === "boolean") return Number(value);
     if (type.kind === "DECIMAL" && cellType === "integer") return long(unscaledOf(value as string));
+    // MessagePack would make three characters of half a surrogate pair in a short text.
+    if (typeof value === "string") return value.toWellFormed();
     return Number.isNaN(value) ? "NaN" : (value as Cell);
   };
 }

@@ -308,6 +308,15 @@ test.each([
   expect(sandbox.catalogue.queries.size).toBe(0);
 });
 
+test("a view's cell has half of an emoji as its topic's key has it", async () => {
+  const sandbox = await after(`
+    CREATE VIEW out AS SELECT SUBSTRING('😀', v, 1) AS x FROM s GROUP BY SUBSTRING('😀', v, 1);
+    INSERT INTO s VALUES (1, 1, 1);`);
+  const layout = persistentGraph(sandbox.catalogue.queries.get("CVAS_OUT_0")!).layouts.get("OUT")!;
+  const [row] = sandbox.views.get("OUT")!.values();
+  expect(layout.rowOf(row).cells[0]).toBe("\ufffd");
+});
+
 test("a table function refuses DISTINCT", async () => {
   const creation = after("CREATE STREAM out AS SELECT EXPLODE(DISTINCT ARRAY[a, b]) AS x FROM s");
   expect(await creation.catch(String)).toContain("DISTINCT is for aggregates");
