@@ -100,9 +100,10 @@ test("a replacement cannot move an aggregate of a table into a subquery, or out"
   }
 });
 
+const viewOf = (list: string): string =>
+  `CREATE OR REPLACE VIEW out AS SELECT k, x FROM (SELECT k, ${list} FROM t) WHERE x > 0;`;
+
 test("a replacement that moves the name in a filter has a new filter", async () => {
-  const viewOf = (list: string): string =>
-    `CREATE OR REPLACE VIEW out AS SELECT k, x FROM (SELECT k, ${list} FROM t) WHERE x > 0;`;
   const sandbox = await after(`
     CREATE TABLE t (k INT PRIMARY KEY, a INT, b INT) ${topic("t")};
     ${viewOf("a AS x, b AS y")}
