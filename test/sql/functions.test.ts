@@ -79,7 +79,7 @@ const cases = casesOf(String.raw`
   TO_JSON_STRING(STRUCT(z := FROM_DAYS(1), a := ARRAY[price, NULL])) ==> {"A":[12.50,null],"Z":"1970-01-02"}
 
   CONVERT_TZ('2021-07-01T12:00', 'America/New_York', '+02:00') ==> 2021-07-01T18:00:00.000
-  PARSE_TIMESTAMP('2021-10-31 02:30 +01:00 Europe/Paris', 'yyyy-MM-dd HH:mm XXX VV') ==> 2021-10-31T01:30:00.000
+  PARSE_TIMESTAMP('2021-10-31 02:30 +01:00 Europe/Paris', 'yyyy-MM-dd HH:mm xxx VV') ==> 2021-10-31T01:30:00.000
   PARSE_TIMESTAMP('2021-07-01 12:00 +0800 CST', 'yyyy-MM-dd HH:mm Z z') ==> 2021-07-01T04:00:00.000
   UNIX_DATE(DATEADD(DAYS, 2147483647, '2020-02-28')) ==> null!
   ARRAY[DATEADD(DAYS, 1, '2020-02-28'), DATESUB(HOURS, 24, '2020-03-01')] ==> [2020-02-29, 2020-02-29]
