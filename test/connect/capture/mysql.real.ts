@@ -50,6 +50,7 @@ for (const [name, find, start] of kinds) {
     if (name === "MariaDB") oldTimeTests(subjectOf(server));
     if (name === "MariaDB") versioningTests(subjectOf(server));
     else partialJsonTest(subjectOf(server));
+    if (name === "MySQL") vectorTest(subjectOf(server));
   });
 }
 
@@ -127,6 +128,22 @@ function partialJsonTest(subject: Subject): void {
       INSERT INTO items VALUES (2, NULL); UPDATE items SET j = json_set(j, '$[0]', 2)`);
     expect(await failureOf(trial.reading.run())).toContain("To read the tables anew");
     expect(story(trial.reading)).toEqual(["r1", "c2"]);
+  });
+}
+
+function vectorTest(subject: Subject): void {
+  test("a vector is left out of the log's rows as of a snapshot's", async () => {
+    const insert = (id: number) =>
+      `INSERT INTO items VALUES (${id}, string_to_vector('[1,2]'), 'é', x'ff', 'é')`;
+    const setup = `CREATE TABLE items (id int PRIMARY KEY, v vector(2), t varchar(5) CHARSET latin1, b blob, u text); ${insert(1)}`;
+    await using trial = await trialOf(subject, setup);
+    const { reading, run } = trial;
+    await reading.start();
+    await run(insert(2));
+    await reading.until(() => story(reading).length === 2);
+    const [read, logged] = reading.events().map(({ after }) => after);
+    expect(Object.keys(read!)).toEqual(["id", "t", "b", "u"]);
+    expect(logged).toEqual({ ...read, id: 2 });
   });
 }
 

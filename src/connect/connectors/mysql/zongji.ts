@@ -5,6 +5,8 @@
 //
 // For a table with MariaDB's old times it also takes all columns from the catalogue as it is now, though the log lacks only the
 // digits of those times: after an ALTER TABLE, values came under their neighbours' names.
+//
+// It does not know MySQL's VECTOR, and so lost the names of all columns of such a table. The log holds one as it does a BLOB.
 
 import type { Buffer } from "node:buffer";
 import { importBinlogEvents } from "../../../program-files.ts";
@@ -15,7 +17,7 @@ export type Zongji = typeof import("@vlasky/zongji");
 
 interface ColumnSchema {
   readonly COLUMN_NAME: string;
-  readonly COLUMN_TYPE: string;
+  COLUMN_TYPE: string;
 }
 
 export interface TableMap {
@@ -28,11 +30,14 @@ export interface TableMap {
   buildColumnSchemas: () => ColumnSchema[];
   updateColumnInfo: (this: TableMap) => void;
   columnTypes: number[];
+  /** Ours: the types as the log has them. */
+  loggedTypes: readonly number[];
+  _readColumnMetadata: (this: TableMap, parser: unknown) => void;
   _columnCharsetIds: number[] | undefined;
   _readOptionalMetadata: (this: TableMap, parser: unknown, reader: { isMariaDb: boolean }) => void;
 }
 
-const [blobType, geometryType] = [252, 255];
+const [vectorType, blobType, geometryType] = [242, 252, 255];
 /** TIMESTAMP, TIME and DATETIME as they were before MariaDB 10.1. */
 const oldTimeTypes = new Set([7, 11, 12]);
 const [updateType, partialUpdateType] = [31, 39];
@@ -47,7 +52,8 @@ const wideCollations = [
   { start: 3_072, end: 3_328, known: 60 },
 ];
 
-let original: Pick<TableMap, "_readOptionalMetadata" | "updateColumnInfo"> | undefined;
+let original:
+  Pick<TableMap, "_readColumnMetadata" | "_readOptionalMetadata" | "updateColumnInfo"> | undefined;
 
 export const otherLibrary = (how: string): Error =>
   new Error(
@@ -64,13 +70,24 @@ export async function loadZongji(): Promise<Zongji> {
     !String(prototype._readOptionalMetadata).includes("._columnCharsetIds")
   )
     throw otherLibrary("reads tables in another way");
-  const { _readOptionalMetadata, updateColumnInfo } = prototype;
-  original ??= { _readOptionalMetadata, updateColumnInfo };
-  const { _readOptionalMetadata: read, updateColumnInfo: update } = original;
+  const { _readColumnMetadata, _readOptionalMetadata, updateColumnInfo } = prototype;
+  original ??= { _readColumnMetadata, _readOptionalMetadata, updateColumnInfo };
+  const {
+    _readColumnMetadata: readSizes,
+    _readOptionalMetadata: read,
+    updateColumnInfo: update,
+  } = original;
+  prototype._readColumnMetadata = function (parser) {
+    this.loggedTypes = this.columnTypes;
+    this.columnTypes = this.loggedTypes.map((type) => (type === vectorType ? blobType : type));
+    readSizes.call(this, parser);
+  };
   prototype.updateColumnInfo = function () {
     if (this.hasSelfDescribingMetadata() && this.hasAmbiguousTemporalColumns())
       this.tableMap[this.tableId].columnSchemas = loggedColumns(this);
     update.call(this);
+    for (const [at, type] of this.loggedTypes.entries())
+      if (type === vectorType) this.tableMap[this.tableId].columnSchemas[at].COLUMN_TYPE = "vector";
   };
   prototype._readOptionalMetadata = function (parser, reader) {
     if (!reader.isMariaDb) return read.call(this, parser, reader);
