@@ -42,11 +42,11 @@ function failureOf(client: Client, more: object): Promise<unknown> {
   } as never).catch(String);
 }
 
-test("a record that a transform sends to an impossible topic is one that cannot be stored", async () => {
+test("a row that names an impossible topic is one that cannot be stored", async () => {
   await using broker = await startBroker();
   let topic = "rows";
   using _ = spyOn(fileSource, "read").mockImplementation(async function* () {
-    const rows = ["a b", "out"].map((to) => ({ to }));
+    const rows = ["a b", "__jobs", "__connect_offsets.s", "out"].map((to) => ({ to }));
     yield { records: rows.map((after) => ({ topic, value: { op: "c", source: {}, after } })) };
     throw new Error("Its server has gone");
   });
@@ -60,7 +60,17 @@ test("a record that a transform sends to an impossible topic is one that cannot 
   expect(await failureOf(client, routing)).toContain("set errors.tolerance=all");
   expect(await failureOf(client, { ...routing, ...tolerant })).toContain("Its server has gone");
   expect(await broker.read("out")).toHaveLength(1);
-  // The source's own name is a fault of its settings: every record would be passed over.
+  expect((await broker.read("__connect_offsets.s")).map(({ key }) => key)).not.toContain(null);
+  // A name that is no row's is a fault of the settings: every record would be passed over.
+  const renaming = {
+    transforms: "r",
+    "transforms.r.type": "RegexRouter",
+    "transforms.r.regex": ".*",
+    "transforms.r.replacement": "shop/$0",
+  };
+  expect(await failureOf(client, { ...renaming, ...tolerant })).toContain(
+    "invalid_topic_exception",
+  );
   topic = "a b";
   expect(await failureOf(client, tolerant)).toContain("invalid_topic_exception");
 });

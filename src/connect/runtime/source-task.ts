@@ -5,10 +5,12 @@
 // The order matters: once the fence is raised no former owner can commit, so the offsets that are read then are final.
 
 import type { AtomicRecord, Fence } from "../../../edge/client/client.ts";
+import { isInternalTopic } from "../../cluster/topic-names.ts";
 import { lacksTopic } from "../../jobs/client-errors.ts";
 import type { Task } from "../../jobs/task.ts";
 import { topicNameFault } from "../../legal-topic-name.ts";
 import { nextTurn, sleep } from "../../world.ts";
+import type { RawConfig } from "../config.ts";
 import { offsetsTopicOf } from "../connector-spec.ts";
 import { DataError } from "../data.ts";
 import { pause, type Source, type SourceBatch } from "../plugin.ts";
@@ -148,7 +150,8 @@ export class SourceSession {
         const record = pipeline.transform(given);
         if (record === null) continue;
         if (!this.#knownTopics.has(record.topic)) {
-          if (record.topic !== given.topic) checkRoute(record.topic);
+          if (record.topic !== given.topic && routesByRow(this.#instance.raw))
+            checkRoute(record.topic);
           await this.#meet(record.topic);
         }
         const encoded = pipeline.encode(record);
@@ -178,9 +181,14 @@ export class SourceSession {
   }
 }
 
-/** A transform may take the name from a row, and mending the row does not mend a database's log. */
+/** Else an impossible name is a fault of the settings, and to tolerate it would drop every record. */
+const routesByRow = (raw: RawConfig): boolean =>
+  Object.keys(raw).some((name) => name.endsWith(".route.by.field"));
+
+/** Mending the row does not mend a database's log. Among a connector's offsets, a row would pass for one. */
 function checkRoute(topic: string): void {
-  const fault = topicNameFault(topic);
+  const isKept = isInternalTopic(topic) || topic.startsWith(offsetsTopicOf(""));
+  const fault = isKept ? `${topic} is Rivulet's own` : topicNameFault(topic);
   if (fault !== null) throw new DataError(`The transforms name an impossible topic: ${fault}`);
 }
 
