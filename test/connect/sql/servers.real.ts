@@ -5,6 +5,7 @@ import { openDatabase } from "../../../src/connect/connectors/sql/connection.ts"
 import { Positions } from "../../../src/connect/connectors/sql/positions.ts";
 import { sqlSink } from "../../../src/connect/connectors/sql/sink.ts";
 import { sqlSource } from "../../../src/connect/connectors/sql/source.ts";
+import { Tables } from "../../../src/connect/connectors/sql/tables.ts";
 import { decimalSchema, structSchema, type Schema } from "../../../src/connect/data.ts";
 import { contextOf, readSource, writeSink } from "../../../src/connect/harness.ts";
 import { mariadbPrograms, mysqlPrograms, startMariadb, startMysql } from "../servers/mysql.ts";
@@ -47,6 +48,8 @@ function suiteOn(name: string, server: ServerProcess, target: Target): void {
     afterAll(() => server.stop());
     sqlSuite(target);
     if (target.kind === "postgres") intervalTest(target);
+    else rivalColumnTest(target);
+    if (name === "MySQL") longRowTest(target);
     columnTests(target);
     keyTests(target);
     foreignTests(target);
@@ -280,5 +283,40 @@ function unfitTests({ kind, connection, query }: Target): void {
       writeSink(sqlSink, connection, [{ topic: "wholes", value: { v }, valueSchema }]);
     expect(await failureOf(write("1.50"))).toContain("fraction");
     await write("1.00");
+  });
+}
+
+function rivalColumnTest({ connection, query }: Target): void {
+  test("a column that another task has just added is not the row's fault", async () => {
+    await query("CREATE TABLE rivals (id INT)");
+    const context = contextOf(sqlSink, { ...connection, "auto.evolve": "true" });
+    const database = await openDatabase(context, "write");
+    const run: typeof database.run = async (sql, cells) => {
+      if (sql.includes("`a`")) await query("ALTER TABLE rivals ADD a INT");
+      return await database.run(sql, cells);
+    };
+    const others = ["a", "b"].map((name) => ({ name, value: 1 }));
+    const table = await new Tables({ ...database, run }, context.config)
+      .readyFor([{ table: ["rivals"], kind: "insert", key: [], others }])
+      .finally(() => database.close());
+    expect([...table!.columns.keys()]).toEqual(["id", "a", "b"]);
+  });
+}
+
+/** MariaDB adds such columns, and refuses only a row that fills them. */
+function longRowTest({ connection, query }: Target): void {
+  test("texts that are too many for a row are the row's fault, and leave no column", async () => {
+    const settings = {
+      ...connection,
+      "auto.create": "true",
+      "auto.evolve": "true",
+      "offsets.table": "",
+    };
+    const write = (value: object) => writeSink(sqlSink, settings, [{ topic: "bulky", value }]);
+    const texts = Object.fromEntries(Array.from({ length: 1_000 }, (_, at) => [`c${at}`, "a"]));
+    expect(await failureOf(write(texts))).toStartWith("DataError");
+    await write({ id: 1 });
+    expect(await failureOf(write(texts))).toStartWith("DataError");
+    expect(await query("SELECT * FROM bulky")).toEqual([{ id: 1 }]);
   });
 }

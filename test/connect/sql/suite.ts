@@ -311,16 +311,23 @@ function refusalTests(target: Target): void {
 
 function columnNameTests(target: Target): void {
   const many = Array.from({ length: 2_000 }, (_, at) => `c${at}`);
+  const unfitForMysql = [
+    ["smiling", ["a😀"]],
+    ["inside", ["DB_ROW_ID"]],
+    ["tabbed", ["a\t"]],
+    ["dotted", ["İ", "i"]],
+  ] as const;
   const unfit = [
     ["crowded", many],
     ["halved", ["a\ud800"]],
     ...(target.kind === "postgres" ? [["boxes", ["xmin"]] as const] : []),
+    ...(target.kind === "mysql" ? unfitForMysql : []),
   ] as const;
   test.each(unfit)(
     "fields that cannot be columns are the row's fault: %s",
     async (topic, names) => {
       await using sink = await open(target, topic);
-      const odd = [{ value: { id: 1, ...Object.fromEntries(names.map((name) => [name, 1])) } }];
+      const odd = [{ value: { id: 1, ...Object.fromEntries(names.map((name) => [name, "a"])) } }];
       expect(await failureOf(sink.write(placed({ topic }, odd)))).toStartWith("DataError");
       await sink.write(placed({ topic, offset: 1 }, ids(2, 3)));
       const later = placed({ topic, offset: 2 }, odd);

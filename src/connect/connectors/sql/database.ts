@@ -63,6 +63,10 @@ export interface Dialect {
   readonly columnsMax: number;
   /** Names that every table has, and no column may. */
   readonly systemColumns?: readonly string[];
+  /** Its names have no signs beyond U+FFFF: MySQL makes a ? of one. */
+  readonly hasNarrowNames?: boolean;
+  /** One ALTER adds all columns, so that a row that gets too long with them leaves none behind. */
+  readonly addsAtOnce?: boolean;
   /** Before and behind a transaction. One that lies open for longer than the timeout must be ended by the server, or a task
    *  that sleeps in it would lock its successor out. */
   readonly begin: readonly string[];

@@ -23,6 +23,8 @@ function dialectOf({ timeoutMs }: Server, keyCollation = "utf8mb4_bin"): Dialect
     placeholder: () => "?",
     rowsMax: 1_000,
     columnsMax: 1_017,
+    hasNarrowNames: true,
+    addsAtOnce: true,
     begin: [`SET wait_timeout = ${Math.ceil(timeoutMs / 1_000)}`, "BEGIN"],
     end: ["SET wait_timeout = DEFAULT"],
     types: {
@@ -80,8 +82,9 @@ const types: Readonly<Record<number, Reading>> = {
 };
 const [longType, bitType, decimalType, binarySet, unsignedFlag] = [8, 16, 246, 63, 32];
 
-/** A row's faults that have no SQLSTATE of 22 or 23: cut off, no default, no such number or text, a trigger's SIGNAL, a CHECK. */
-const rowErrors = new Set([1265, 1364, 1366, 1644, 3819]);
+/** A row's faults that have no SQLSTATE of 22 or 23: cut off, no default, no such number or text, a trigger's SIGNAL, a CHECK;
+ *  and of its fields as columns: two of one name, too long together, a name that is not allowed. */
+const rowErrors = new Set([1265, 1364, 1366, 1644, 3819, 1060, 1118, 1166]);
 
 export async function connect(server: Server): Promise<Database> {
   const { createConnection } = await driver("mysql2", () => import("mysql2"));

@@ -102,12 +102,19 @@ export class Tables {
         `The table ${table.name} has no column ${missing[0][0]}. Add it, or set auto.evolve=true, or name it in field.exclude.list`,
       );
     this.#checkNew(table, missing);
-    for (const [name, schema] of missing) {
-      const type = typeOf(this.#database.dialect, schema, "value");
-      await runAlone(
-        this.#database,
-        `ALTER TABLE ${table.name} ADD COLUMN ${this.#newName(name)} ${type}`,
-      );
+    const { dialect } = this.#database;
+    const additions = missing.map(
+      ([name, schema]) => `ADD COLUMN ${this.#newName(name)} ${typeOf(dialect, schema, "value")}`,
+    );
+    try {
+      for (const some of dialect.addsAtOnce ? [additions.join(", ")] : additions)
+        await runAlone(this.#database, `ALTER TABLE ${table.name} ${some}`);
+    } catch (thrown) {
+      if (!(thrown instanceof DataError)) throw thrown;
+      // It is not the record's fault if another task was quicker.
+      const now = await this.#describe(table.name);
+      if (missingIn(now, changes).length >= missing.length) throw thrown;
+      return await this.#widen(now, changes);
     }
     return await this.#describe(table.name);
   }
@@ -145,6 +152,8 @@ export class Tables {
       throw new DataError(
         `The name "${name.slice(0, 100)}" cannot be a table's or a column's, which has 1 to 63 bytes of UTF-8: rename it by a transform`,
       );
+    if (this.#database.dialect.hasNarrowNames && /[\u{10000}-\u{10ffff}]/u.test(name))
+      throw new DataError(`The name "${name}" has a sign beyond U+FFFF: rename it by a transform`);
     return quoted(
       this.#database.dialect,
       this.#config["quote.sql.identifiers"] === "never" ? name.toLowerCase() : name,
