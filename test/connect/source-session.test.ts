@@ -75,6 +75,18 @@ test("a row that names an impossible topic is one that cannot be stored", async 
   expect(await failureOf(client, tolerant)).toContain("invalid_topic_exception");
 });
 
+test("a record that is too large for any request is one that cannot be stored", async () => {
+  await using broker = await startBroker();
+  using _ = spyOn(fileSource, "read").mockImplementation(async function* () {
+    const values = ["before", "\u0001".repeat(3_000_000), "behind"];
+    yield { records: values.map((value) => ({ topic: "out", value })) };
+    throw new Error("Its server has gone");
+  });
+  const client = connect(broker.url);
+  expect(await failureOf(client, { "errors.tolerance": "all" })).toContain("Its server has gone");
+  expect(await broker.read("out")).toHaveLength(2);
+});
+
 test("an offset is committed as it was yielded, though the source goes on changing it", async () => {
   await using broker = await startBroker();
   using _ = spyOn(fileSource, "read").mockImplementation(reusing);

@@ -2,6 +2,8 @@
 
 import { Buffer } from "node:buffer";
 import { RivuletError, type AtomicRecord } from "../../../edge/client/client.ts";
+import { encode } from "../../../edge/client/atomic.ts";
+import { limits } from "../../limits.ts";
 import type { Wire } from "../converters/converter.ts";
 import { DataError } from "../data.ts";
 
@@ -22,6 +24,15 @@ export function refusedAmong(
     const error = new DataError("A record of a compacted topic needs a key");
     for (const record of records)
       if (record.topic === topic && (record.key ?? null) === null) refused.set(record, error);
+  } else if (thrown.code === "body_too_large") {
+    // No topic was asked: the door takes no line so long.
+    const most = limits.requestBodyBytesMax;
+    for (const record of records) {
+      const bytes = Buffer.byteLength(encode(record).text);
+      if (bytes <= most) continue;
+      const detail = `As JSON a record may have ${most} bytes, got ${bytes}. Leave its large fields out`;
+      refused.set(record, new DataError(detail));
+    }
   } else if (["invalid_request", "invalid_record", "schema_violation"].includes(thrown.code)) {
     // The door names them by their place in the request: a wrong key, time, partition or schema.
     for (const { index, detail } of thrown.problem?.errors ?? [])
