@@ -55,13 +55,21 @@ function dialectOf({ timeoutMs }: Server, keyCollation = "utf8mb4_bin"): Dialect
     hasArrays: false,
     lacksZones: true,
     roundsFractions: true,
-    onConflict: (keys, others) =>
-      `ON DUPLICATE KEY UPDATE ${(others.length > 0 ? others : keys).map((name) => `${name} = VALUES(${name})`).join(", ")}`,
+    onConflict,
     tables: `SELECT table_schema, table_name, COALESCE(table_schema = DATABASE(), 0), table_type FROM information_schema.tables
       WHERE table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')`,
     asText: (expression) => `CAST(${expression} AS CHAR)`,
     ago: (seconds) => `NOW() - INTERVAL ${seconds} SECOND`,
   };
+}
+
+/** MySQL updates whichever row any unique index finds, so a record would vanish into the row of another key. A statement cannot
+ *  SIGNAL: the largest integer overflows where the keys differ. */
+function onConflict(keys: readonly string[], others: readonly string[]): string {
+  const isSame = keys.map((name) => `${name} <=> VALUES(${name})`).join(" AND ");
+  const guard = `${keys[0]} = IF(~0 + (NOT (${isSame})), ${keys[0]}, NULL)`;
+  const changes = others.map((name) => `${name} = VALUES(${name})`);
+  return `ON DUPLICATE KEY UPDATE ${[guard, ...changes].join(", ")}`;
 }
 
 /** By the protocol's number of the type. Each integer has room for its unsigned form. */
@@ -85,6 +93,7 @@ const [longType, bitType, decimalType, binarySet, unsignedFlag] = [8, 16, 246, 6
 /** A row's faults that have no SQLSTATE of 22 or 23: cut off, no default, no such number or text, a trigger's SIGNAL, a CHECK;
  *  and of its fields as columns: two of one name, too long together, a name that is not allowed. */
 const rowErrors = new Set([1265, 1364, 1366, 1644, 3819, 1060, 1118, 1166]);
+const overflow = 1_690;
 
 export async function connect(server: Server): Promise<Database> {
   const { createConnection } = await driver("mysql2", () => import("mysql2"));
@@ -215,5 +224,9 @@ function explain(cause: unknown): never {
     message,
   } = cause as Error & { sqlState?: string; errno?: number };
   const isOfRow = /^2[23]/.test(sqlState) || rowErrors.has(errno);
-  throw isOfRow ? new DataError(`The database refuses the row: ${message}`, { cause }) : cause;
+  const why =
+    errno === overflow
+      ? `a unique index finds a row of another key, or a number overflows (${message})`
+      : message;
+  throw isOfRow ? new DataError(`The database refuses the row: ${why}`, { cause }) : cause;
 }
