@@ -50,6 +50,7 @@ function suiteOn(name: string, server: ServerProcess, target: Target): void {
     if (target.kind === "postgres") intervalTest(target);
     else rivalColumnTest(target);
     if (name === "MySQL") longRowTest(target);
+    if (target.kind === "mysql") misfitTests(target);
     columnTests(target);
     keyTests(target);
     foreignTests(target);
@@ -289,7 +290,11 @@ function unfitTests({ kind, connection, query }: Target): void {
 function rivalColumnTest({ connection, query }: Target): void {
   test("a column that another task has just added is not the row's fault", async () => {
     await query("CREATE TABLE rivals (id INT)");
-    const context = contextOf(sqlSink, { ...connection, "auto.evolve": "true" });
+    const context = contextOf(
+      sqlSink,
+      { ...connection, "auto.evolve": "true" },
+      new AbortController().signal,
+    );
     const database = await openDatabase(context, "write");
     const run: typeof database.run = async (sql, cells) => {
       if (sql.includes("`a`")) await query("ALTER TABLE rivals ADD a INT");
@@ -318,5 +323,45 @@ function longRowTest({ connection, query }: Target): void {
     await write({ id: 1 });
     expect(await failureOf(write(texts))).toStartWith("DataError");
     expect(await query("SELECT * FROM bulky")).toEqual([{ id: 1 }]);
+  });
+}
+
+function misfitTests({ connection, query }: Target): void {
+  const settings = {
+    ...connection,
+    "offsets.table": "",
+    "insert.mode": "upsert",
+    "pk.mode": "record_key",
+    "delete.enabled": "true",
+  };
+  const write = async (columns: string, ...records: { key: object; value: object | null }[]) => {
+    await query(`DROP TABLE IF EXISTS misfits; CREATE TABLE misfits ${columns}`);
+    await writeSink(
+      sqlSink,
+      settings,
+      records.map((record) => ({ topic: "misfits", ...record })),
+    );
+  };
+
+  test.each([
+    ["(id INT PRIMARY KEY, v TEXT CHARSET utf8mb3)", "😀"],
+    ["(id INT PRIMARY KEY, v INT) PARTITION BY LIST (id) (PARTITION a VALUES IN (0))", 1],
+    ["(id INT PRIMARY KEY, v BIT(8))", 5],
+  ])("what does not fit %s is the row's fault", async (columns, v) => {
+    expect(await failureOf(write(columns, { key: { id: 1 }, value: { v } }))).toStartWith(
+      "DataError",
+    );
+  });
+
+  test.each([1, 2, 3])("so are %d deletes by keys that the column cannot hold", async (length) => {
+    const deletes = Array.from({ length }, (_, at) => ({ key: { id: `😀${at}` }, value: null }));
+    expect(
+      await failureOf(write("(id VARCHAR(9) CHARSET latin1 PRIMARY KEY)", ...deletes)),
+    ).toStartWith("DataError");
+  });
+
+  test("true stays true in a column of JSON", async () => {
+    await write("(id INT PRIMARY KEY, v JSON)", { key: { id: 1 }, value: { v: true } });
+    expect(await query("SELECT CONCAT('=', v) AS v FROM misfits")).toEqual([{ v: "=true" }]);
   });
 }

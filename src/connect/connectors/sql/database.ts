@@ -17,7 +17,7 @@ export interface Column {
   readonly holdsTimes?: boolean;
   /** Of PostgreSQL's arrays whose items JSON has as they are, which take a list also without a schema. */
   readonly takesList?: boolean;
-  /** Of PostgreSQL's json and jsonb, which would take the empty array {} for an object. */
+  /** Of JSON: PostgreSQL would take the empty array {} for an object, and MySQL true for 1. */
   readonly isJson?: boolean;
   /** Behind the placeholder of plain numbers, which PostgreSQL's money would read by lc_monetary: 1.50 as 150 in German. */
   readonly numberCast?: string | undefined;

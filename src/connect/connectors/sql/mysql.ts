@@ -88,11 +88,22 @@ const types: Readonly<Record<number, Reading>> = {
   13: readings.int16,
   245: readings.string,
 };
-const [longType, bitType, decimalType, binarySet, unsignedFlag] = [8, 16, 246, 63, 32];
+const [longType, bitType, jsonType, decimalType] = [8, 16, 245, 246];
+const [binarySet, unsignedFlag] = [63, 32];
 
-/** A row's faults that have no SQLSTATE of 22 or 23: cut off, no default, no such number or text, a trigger's SIGNAL, a CHECK;
- *  and of its fields as columns: two of one name, too long together, a name that is not allowed. */
-const rowErrors = new Set([1265, 1364, 1366, 1644, 3819, 1060, 1118, 1166]);
+/** A row's faults that have no SQLSTATE of 22 or 23. */
+const rowErrors = new Set(
+  Object.values({
+    "cut off, no default, no such number": [1265, 1364, 1366],
+    "a text that the column's character set lacks": [1267, 1270, 1271, 1300, 3988],
+    "a trigger's SIGNAL, a CHECK, no partition": [1644, 3819, 1526],
+    "another SRID, no vector": [3643, 6136],
+    "too much for an index on an expression": [3751, 3905, 3908],
+    "as columns: two of one name, too long together, a name that is not allowed": [
+      1060, 1118, 1166,
+    ],
+  }).flat(),
+);
 const overflow = 1_690;
 
 export async function connect(server: Server): Promise<Database> {
@@ -161,6 +172,7 @@ function databaseOf(connection: Connection, server: Server): Database {
           columns = fields.map((field) => ({
             name: field.name,
             isText: readingOf(field) === readings.string,
+            isJson: field.columnType === jsonType || field.extendedFormat === "json",
             bits: field.columnType === bitType ? "bytes" : undefined,
             ...readingOf(field),
           }));

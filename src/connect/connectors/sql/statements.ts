@@ -119,6 +119,7 @@ function refuseUnfitKey({ roundsFractions }: Dialect, table: Table, key: readonl
 function checkedCell(dialect: Dialect, table: Table, { name, schema, value }: Member): Cell {
   const { schema: column, holdsTimes, isJson, isText, takesList, bits } = columnOf(table, name)!;
   if (isJson && schema?.items) return cellOf({ ...dialect, hasArrays: false }, schema, value);
+  if (isJson && typeof value === "boolean") return String(value);
   if (takesList && schema === undefined && isFlatList(value)) return cellOf(dialect, texts, value);
   // MySQL compares a FLOAT as a double, so 0.1 would not find its row.
   if (column?.type === "float32" && typeof value === "number" && Math.fround(value) !== 0)
@@ -131,6 +132,11 @@ function checkedCell(dialect: Dialect, table: Table, { name, schema, value }: Me
     if (bits === "bytes") return bytes;
     return BigInt(`0x0${bytes.toHex()}`).toString(2).padStart(bits, "0");
   }
+  // It would store the bytes of the number's text: 5 as 53.
+  if (bits === "bytes" && (typeof value === "number" || typeof value === "bigint"))
+    throw new DataError(
+      `The BIT column ${name} of ${table.name} takes bytes or a boolean, got a number: change its type`,
+    );
   const held = column && meaningOf(column);
   const isTime = isOfTimes(held?.kind, holdsTimes);
   const cell = cellOf(dialect, isTime && schema ? asClock(schema) : schema, value);
