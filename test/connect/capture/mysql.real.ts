@@ -92,6 +92,26 @@ function oddEventTests(subject: Subject, name: string): void {
     expect(truncates.map(({ source }) => source.table)).toEqual(["items", "items", "items"]);
   });
 
+  test.each([
+    ["NONE", "CRC32"],
+    ["CRC32", "NONE"],
+  ])("files with the checksum %s are read from a server that has %s now", async (then, now) => {
+    const steps = [then, now].flatMap((kind, at) => [
+      `SET GLOBAL binlog_checksum = ${kind}`,
+      `INSERT INTO items VALUES (${at + 2}, 0)`,
+    ]);
+    await using trial = await trialOf(subject, items);
+    await trial.reading.run({ snapshotOnly: true });
+    try {
+      await trial.run(steps.join(";"));
+      await trial.reading.start();
+      await trial.reading.until(() => story(trial.reading).length >= 3);
+    } finally {
+      await trial.run("SET GLOBAL binlog_checksum = CRC32");
+    }
+    expect(story(trial.reading)).toEqual(["r1", "c2", "c3"]);
+  });
+
   test("the rows of other tables are signs of life", async () => {
     using hear = spyOn(Inbox.prototype, "hear");
     await past(bulk);
@@ -133,13 +153,13 @@ function partialJsonTest(subject: Subject): void {
 
 function vectorTest(subject: Subject): void {
   test("a vector is left out of the log's rows as of a snapshot's", async () => {
-    const insert = (id: number) =>
-      `INSERT INTO items VALUES (${id}, string_to_vector('[1,2]'), 'é', x'ff', 'é')`;
-    const setup = `CREATE TABLE items (id int PRIMARY KEY, v vector(2), t varchar(5) CHARSET latin1, b blob, u text); ${insert(1)}`;
+    const values = "string_to_vector('[1,2]'), 'é', x'ff', 'é'";
+    const setup = `CREATE TABLE items (id int PRIMARY KEY, v vector(2), t varchar(5) CHARSET latin1, b blob, u text);
+      INSERT INTO items VALUES (1, ${values})`;
     await using trial = await trialOf(subject, setup);
     const { reading, run } = trial;
     await reading.start();
-    await run(insert(2));
+    await run(`INSERT INTO items VALUES (2, ${values})`);
     await reading.until(() => story(reading).length === 2);
     const [read, logged] = reading.events().map(({ after }) => after);
     expect(Object.keys(read!)).toEqual(["id", "t", "b", "u"]);

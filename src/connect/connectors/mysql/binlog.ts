@@ -95,7 +95,8 @@ export class Binlog {
     const fail = (cause: unknown): void => this.entries.end(failureOf(cause, { hasBegun }));
     let hasBegun = false;
     reader.connection.query(
-      `SET @master_heartbeat_period = ${heartbeatNs}, @source_heartbeat_period = ${heartbeatNs}, ${patience}`,
+      `SET @master_heartbeat_period = ${heartbeatNs}, @source_heartbeat_period = ${heartbeatNs},
+        @master_binlog_checksum = @@global.binlog_checksum, ${patience}`,
       (error) => error && fail(error),
     );
     reader.connection.query<RowDataPacket[]>("SELECT @@server_id AS id", (error, rows) => {

@@ -40,7 +40,7 @@ export interface TableMap {
 const [vectorType, blobType, geometryType] = [242, 252, 255];
 /** TIMESTAMP, TIME and DATETIME as they were before MariaDB 10.1. */
 const oldTimeTypes = new Set([7, 11, 12]);
-const [updateType, partialUpdateType] = [31, 39];
+const [formatType, updateType, partialUpdateType] = [15, 31, 39];
 
 /** The library takes MariaDB's own collations for UTF-8. These are of ucs2, utf16 and utf32. */
 const wideCollations = [
@@ -124,7 +124,10 @@ function knownCollation(id: number): number {
 }
 
 interface Dump {
-  binlogData: (packet: { buffer: Buffer; offset: number }, connection: unknown) => unknown;
+  binlogData: (
+    packet: { buffer: Buffer; offset: number; end: number },
+    connection: unknown,
+  ) => unknown;
 }
 
 /** Tells each event's type code before it is read. The library is silent on other tables' events, and keeps no unknown one's code. */
@@ -136,16 +139,26 @@ export function watchTypes(
     // Each reader has a class of its own.
     const { prototype } = (reader as unknown as { BinlogClass: { prototype: Dump } }).BinlogClass;
     const read = prototype.binlogData;
+    const checksumBytes = () => (reader.useChecksum ? 4 : 0);
+    const assumedBytes = checksumBytes();
     prototype.binlogData = function (packet, connection) {
       const { buffer, offset } = packet;
-      // Behind the packet's status and the event's time; behind its whole header.
-      const [typeAt, tableAt] = [offset + 5, offset + 20];
+      // Behind the packet's status and the event's time; behind the server's id; behind its whole header.
+      const [typeAt, lengthAt, tableAt] = [offset + 5, offset + 10, offset + 20];
       // The library fails at partial JSON of any table, but passes over a plain update of one that is not captured.
       if (
         buffer[typeAt] === partialUpdateType &&
         !(buffer.readUIntLE(tableAt, 6) in reader.tableMap)
       )
         buffer[typeAt] = updateType;
+      // The library goes by the server's setting at its start, but each file tells its own, before the room for a checksum.
+      if (buffer[typeAt] === formatType) reader.useChecksum = buffer[packet.end - 5] === 1;
+      // What it takes off an event's length was fixed then.
+      if (checksumBytes() !== assumedBytes && packet.end >= tableAt)
+        buffer.writeUInt32LE(
+          buffer.readUInt32LE(lengthAt) + assumedBytes - checksumBytes(),
+          lengthAt,
+        );
       tell(buffer[typeAt]);
       return read.call(this, packet, connection);
     };
