@@ -5,14 +5,13 @@
 // The order matters: once the fence is raised no former owner can commit, so the offsets that are read then are final.
 
 import type { AtomicRecord, Fence } from "../../../edge/client/client.ts";
-import { isInternalTopic } from "../../cluster/topic-names.ts";
 import { lacksTopic } from "../../jobs/client-errors.ts";
 import type { Task } from "../../jobs/task.ts";
 import { topicNameFault } from "../../legal-topic-name.ts";
 import { nextTurn, sleep } from "../../world.ts";
 import type { RawConfig } from "../config.ts";
 import { offsetsTopicOf } from "../connector-spec.ts";
-import { DataError } from "../data.ts";
+import { DataError, type ConnectRecord } from "../data.ts";
 import { pause, type Source, type SourceBatch } from "../plugin.ts";
 import { CommitQueue, type EncodedBatch } from "./commit-queue.ts";
 import type { Instance } from "./instance.ts";
@@ -151,7 +150,7 @@ export class SourceSession {
         if (record === null) continue;
         if (!this.#knownTopics.has(record.topic)) {
           if (record.topic !== given.topic && routesByRow(this.#instance.raw))
-            checkRoute(record.topic);
+            checkRoute(given, record);
           await this.#meet(record.topic);
         }
         const encoded = pipeline.encode(record);
@@ -186,9 +185,12 @@ const routesByRow = (raw: RawConfig): boolean =>
   Object.keys(raw).some((name) => name.endsWith(".route.by.field"));
 
 /** Mending the row does not mend a database's log. Among a connector's offsets, a row would pass for one. */
-function checkRoute(topic: string): void {
-  const isKept = isInternalTopic(topic) || topic.startsWith(offsetsTopicOf(""));
-  const fault = isKept ? `${topic} is Rivulet's own` : topicNameFault(topic);
+function checkRoute(given: ConnectRecord, { topic }: ConnectRecord): void {
+  // A heartbeat's topic begins so too.
+  const isKept = topic.startsWith("__") && !given.topic.startsWith("__");
+  const fault = isKept
+    ? "names that begin with __ are kept for the nodes' own"
+    : topicNameFault(topic);
   if (fault !== null) throw new DataError(`The transforms name an impossible topic: ${fault}`);
 }
 
