@@ -52,6 +52,7 @@ function suiteOn(name: string, server: ServerProcess, target: Target): void {
     if (name === "MySQL") longRowTest(target);
     if (target.kind === "mysql") misfitTests(target);
     columnTests(target);
+    uniqueTest(target);
     keyTests(target);
     foreignTests(target);
     unfitTests(target);
@@ -363,5 +364,25 @@ function misfitTests({ connection, query }: Target): void {
   test("true stays true in a column of JSON", async () => {
     await write("(id INT PRIMARY KEY, v JSON)", { key: { id: 1 }, value: { v: true } });
     expect(await query("SELECT CONCAT('=', v) AS v FROM misfits")).toEqual([{ v: "=true" }]);
+  });
+}
+
+function uniqueTest(target: Target): void {
+  test("an upsert that meets another row by a second unique index is refused, and leaves that row", async () => {
+    await target.query(
+      "CREATE TABLE mails (id INTEGER PRIMARY KEY, mail VARCHAR(9) UNIQUE, n INTEGER)",
+    );
+    const upsert = {
+      "insert.mode": "upsert",
+      "pk.mode": "record_value",
+      "pk.fields": "id",
+      "offsets.table": "",
+    };
+    const write = (value: object) =>
+      writeSink(sqlSink, { ...target.connection, ...upsert }, [{ topic: "mails", value }]);
+    await write({ id: 1, mail: "a", n: 0 });
+    await write({ id: 1, mail: "a", n: 1 });
+    expect(await failureOf(write({ id: 2, mail: "a", n: 2 }))).toMatch(/^DataError.*unique/i);
+    expect(await target.query("SELECT id, n FROM mails")).toEqual([{ id: 1, n: 1 }]);
   });
 }

@@ -48,7 +48,6 @@ export function sqlSuite(target: Target): void {
   refusalTests(target);
   strayTests(target);
   columnNameTests(target);
-  uniqueTest(target);
   sourceTests(target);
   resultTests(target);
   unreadTests(target);
@@ -336,26 +335,6 @@ function columnNameTests(target: Target): void {
       expect(await linesOf(target, `SELECT * FROM ${topic}`)).toEqual(["2"]);
     },
   );
-}
-
-function uniqueTest(target: Target): void {
-  test("an upsert that meets another row by a second unique index is refused, and leaves that row", async () => {
-    await target.query(
-      "CREATE TABLE mails (id INTEGER PRIMARY KEY, mail VARCHAR(9) UNIQUE, n INTEGER)",
-    );
-    const upsert = {
-      "insert.mode": "upsert",
-      "pk.mode": "record_value",
-      "pk.fields": "id",
-      "offsets.table": "",
-    };
-    const write = (value: object) =>
-      writeSink(sqlSink, { ...target.connection, ...upsert }, [{ topic: "mails", value }]);
-    await write({ id: 1, mail: "a", n: 0 });
-    await write({ id: 1, mail: "a", n: 1 });
-    expect(await failureOf(write({ id: 2, mail: "a", n: 2 }))).toMatch(/^DataError.*unique/i);
-    expect(await linesOf(target, "SELECT id + n FROM mails")).toEqual(["2"]);
-  });
 }
 
 function strayTests(target: Target): void {
