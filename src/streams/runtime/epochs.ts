@@ -46,8 +46,10 @@ export interface Reached {
 }
 
 export interface Gathered {
-  /** How many records were taken. */
+  /** How many records were taken, without marks. */
   readonly count: number;
+  /** Each start of a task sends new ones, so among records they would hide the one that is searched for. */
+  readonly marks: number;
   readonly last: InputRecord | undefined;
   /** The next record has failed, and nothing may follow this epoch. */
   readonly stop: Fault | undefined;
@@ -137,7 +139,7 @@ export class Epochs {
     if (this.inputs.peek() === null)
       await this.inputs.changed(this.#topology.needsWallClock ? 100 : 250, stopping);
     const until = world.monotonic() + gatherMsMax;
-    let gathered = this.#drain({ count: 0, last: undefined, stop: undefined }, countMax);
+    let gathered = this.#drain({ count: 0, marks: 0, last: undefined, stop: undefined }, countMax);
     const mayGrow = (): boolean =>
       gathered.stop === undefined && world.monotonic() < until && !stopping.aborted;
     while (this.inputs.isHeldUp && mayGrow()) {
@@ -171,24 +173,25 @@ export class Epochs {
   #drain(before: Gathered, countMax: number): Gathered {
     const { world } = this.#options;
     const now = world.monotonic();
-    let { count, last } = before;
-    while (count < countMax && this.#bytes < epochBytesMax) {
+    let { count, marks, last } = before;
+    while (count < countMax && marks < countMax && this.#bytes < epochBytesMax) {
       const partition = this.inputs.peek();
       if (partition === null) break;
       const record = partition.head!;
       const isMark = this.#marks?.hear(record) === true;
       // Also for a mark: the queues may never be empty, and all shards wait for the time of this one.
       this.#advance(now);
-      if (!isMark) {
+      if (isMark) marks += 1;
+      else {
         const stop = this.#process(record);
-        if (stop !== undefined) return { count, last, stop };
+        if (stop !== undefined) return { count, marks, last, stop };
+        [count, last] = [count + 1, record];
       }
       partition.take(now);
       if (!this.#marks?.isBetweenShards(record)) this.#lastInputAt = null;
-      [count, last] = [count + 1, record];
       if (world.monotonic() - now >= drainMsMax) break;
     }
-    return { count, last, stop: undefined };
+    return { count, marks, last, stop: undefined };
   }
 
   #process(record: InputRecord): Fault | undefined {

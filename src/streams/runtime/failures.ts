@@ -64,7 +64,8 @@ export class Search {
   failed({ count, last }: Gathered, error: unknown): void {
     if (last === undefined || (count === 1 && this.knownFailure(last) !== undefined))
       throw recordFault(undefined, error);
-    if (count === 1) this.#found = { place: placeOf(last), error };
+    // In a larger epoch marks may have followed it, and moved time.
+    if (this.countMax === 1) this.#found = { place: placeOf(last), error };
     [this.#suspects, this.countMax] = [count, Math.ceil(count / 2)];
   }
 

@@ -89,7 +89,8 @@ export class Ownership {
         const gathered = await this.#epochs.gather(search.countMax, signal);
         await this.#end(gathered);
         file.writeIfDue();
-        if (gathered.count > 0 || !inputs.isHeldUp) this.#task.warn("commit", null);
+        if (gathered.count + gathered.marks > 0 || !inputs.isHeldUp)
+          this.#task.warn("commit", null);
         if (gathered.stop !== undefined) {
           // Else an app that fails in its first epoch has no group, and no lag that anybody hears of.
           await progress.tellLast(inputs.positions);
@@ -191,7 +192,8 @@ export class Ownership {
     } catch (error) {
       throw isOurs(error) ? error : refused(error);
     }
-    const isEmpty = gathered.count + commit.rows.length + commit.outputs.length === 0;
+    const taken = gathered.count + gathered.marks;
+    const isEmpty = taken + commit.rows.length + commit.outputs.length === 0;
     // Behind a jump the commit is refused, and so lost epochs are run again though no input comes.
     if (isEmpty && !(await this.#changelog.hasJumped(this.#task.signal))) return;
     await this.#commit(commit, []).catch((error: unknown) => {
@@ -199,7 +201,7 @@ export class Ownership {
     });
     search.committed(gathered.count);
     this.#counts.epochs += 1;
-    this.#counts.records += gathered.count;
+    this.#counts.records += taken;
     this.#counts.failed += this.#failedInEpoch;
     this.#failedInEpoch = 0;
     this.#report();
