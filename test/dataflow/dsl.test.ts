@@ -17,6 +17,8 @@ function shop() {
 const valuesOf = (driver: Driver, topic = "out"): unknown[] =>
   driver.read(topic).map(({ value }) => value);
 const order = (total: number, country = "NZ"): Order => ({ country, total });
+const finalCounts = (stream: Stream<string | null, number>) =>
+  stream.groupByKey().window({ size: 10, grace: 0 }).count().suppress();
 
 describe("streams", () => {
   test("split() gives each record to the first branch that it matches", () => {
@@ -68,11 +70,9 @@ describe("streams", () => {
     const built = app("times");
     const by = (time: (at: number) => number) =>
       built.stream("in", { value: json<number>(), time });
-    const counted = (stream: Stream<string | null, number>) =>
-      stream.groupByKey().window({ size: 10, grace: 0 }).count().suppress();
     by(() => 0).to("copy");
-    counted(by((at) => at + 500)).to("later");
-    counted(by((at) => at)).to("out");
+    finalCounts(by((at) => at + 500)).to("later");
+    finalCounts(by((at) => at)).to("out");
     const driver = drive(built);
     for (const at of [1, 2, 10]) driver.pipe("in", at, { key: "a" });
     expect([valuesOf(driver), driver.late]).toEqual([[2], 0]);

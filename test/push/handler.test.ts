@@ -62,9 +62,10 @@ test.each([
 });
 
 test("a thrown value that has no text costs no acknowledgement", async () => {
-  const fail = ({ offset }: { offset: number }) =>
-    offset === 1 && Promise.reject(Object.create(null));
-  const receive = handler(secret, fail, { onError: () => undefined });
+  const thrown: unknown = Object.create(null);
+  const receive = handler(secret, ({ offset }) => offset === 1 && Promise.reject(thrown), {
+    onError: () => undefined,
+  });
   expect((await receive(signed({ ordered: "none", records }))).status).toBe(207);
 });
 
