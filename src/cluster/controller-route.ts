@@ -135,6 +135,9 @@ export class ControllerRoute {
     const { world, nodeId } = this.#access;
     const left = (): number => deadline - world.monotonic();
     const leader = await findLeader(left());
+    // The replica here is about to be replaced, so the caller may try again. Not this call: it may stem from a state that is lost.
+    if (typeof leader !== "number" && leader.code === "storage_damaged")
+      return { ...refuse("not_leader_or_follower", leader.detail), final: true };
     if (typeof leader !== "number") return isElection(leader) ? leader : { ...leader, final: true };
     if (mayUndo(command) && hasLeft(world.monotonic())) return { ...givenUp, final: true };
     if (leader !== nodeId) return await this.#ask({ leader, command, timeoutMs: left(), settle });

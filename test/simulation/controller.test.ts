@@ -40,6 +40,10 @@ test("the only member that can warn a restored node is left the time for it (see
   expect(() => simulateController({ seed: 6400263 })).not.toThrow();
 }, 120_000);
 
+test("a change that waits at a node which learns of its older folder may be tried again", () => {
+  expect(() => simulateController({ seed: 9, episodes: ["restore"] })).not.toThrow();
+}, 120_000);
+
 test.each([
   "pipeline",
   "ensure",
