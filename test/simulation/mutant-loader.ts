@@ -29,6 +29,14 @@ for (const edit of [mutant, mutant?.also]) {
   });
 }
 
+// A Worker does not inherit what was preloaded, so a mutant in the compactor would never run.
+if (mutant !== undefined)
+  globalThis.Worker = class extends Worker {
+    constructor(url: string | URL, options?: WorkerOptions) {
+      super(url, { ...options, preload: import.meta.path });
+    }
+  };
+
 function edited(text: string, { file, find, replace }: Edit): string {
   const parts = text.split(find);
   if (parts.length !== 2) throw new Error(`${file} has ${parts.length - 1} times ${find}`);
