@@ -139,6 +139,14 @@ describe("a pull query", () => {
     expect(await rowsOf("SELECT c499 FROM broad")).toEqual([[499]]);
   }, 60_000);
 
+  test("refuses a lambda's argument in a subquery of an aggregate, also where that stands without the lambda", async () => {
+    const aggregate = "MAX((SELECT n + id FROM (SELECT 1 n FROM wide) one))";
+    for (const before of ["", `${aggregate},`]) {
+      const text = `SELECT ${before} TRANSFORM(ARRAY[5], id => ${aggregate}) FROM wide`;
+      expect(await failure(ask(text))).toContain("ID is the argument of a lambda");
+    }
+  });
+
   test("orders by the very values that it shows", async () => {
     const drawn = (await ask("SELECT UUID() u FROM many WHERE id < 30 ORDER BY u")).rows.map(
       String,

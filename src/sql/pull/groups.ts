@@ -51,8 +51,9 @@ export class Groups {
     // A literal stays one though it is grouped by: only literals take the type beside them.
     if ("text" in node || "value" in node || node.kind === "null") return undefined;
     const spelling = this.#spelling(node);
-    if (!this.#slots.has(spelling) && isAggregate(node, this.#scope))
-      this.#slots.set(spelling, this.#add(node));
+    // Within a lambda it is compiled again, for a subquery in it may name the argument.
+    if ((hidden.length > 0 || !this.#slots.has(spelling)) && isAggregate(node, this.#scope))
+      this.#slots.set(spelling, this.#add(node, hidden));
     if (!this.#slots.has(spelling) && node.kind === "column" && this.#frame.find(node))
       fail(
         "invalid_statement",
@@ -92,11 +93,11 @@ export class Groups {
     return { key, states, seen: this.#columns.map(({ identity }) => identity && new Set()) };
   }
 
-  #add({ distinct, ...call }: Call): Slot {
+  #add({ distinct, ...call }: Call, outer: readonly string[]): Slot {
     const named: Expression[] = [];
-    const slotOf: Scope["slotOf"] = (node, hidden) => {
+    const slotOf: Scope["slotOf"] = (node, hidden = []) => {
       if (node.kind === "column" || "query" in node) named.push(node);
-      return this.#scope.slotOf(node, hidden);
+      return this.#scope.slotOf(node, [...outer, ...hidden]);
     };
     const aggregate = compileAggregate(call, { ...this.#scope, slotOf });
     // In standard SQL it would be an aggregate of that outer SELECT.
