@@ -9,10 +9,10 @@ import { lacksTopic } from "../../jobs/client-errors.ts";
 import type { Task } from "../../jobs/task.ts";
 import { topicNameFault } from "../../legal-topic-name.ts";
 import { nextTurn, sleep } from "../../world.ts";
-import type { RawConfig } from "../config.ts";
 import { offsetsTopicOf } from "../connector-spec.ts";
 import { DataError, type ConnectRecord } from "../data.ts";
 import { pause, type Source, type SourceBatch } from "../plugin.ts";
+import { routesByRow } from "../transforms/new-record-state.ts";
 import { CommitQueue, type EncodedBatch } from "./commit-queue.ts";
 import type { Instance } from "./instance.ts";
 import { createTopic, StoredOffsets } from "./offsets.ts";
@@ -179,10 +179,6 @@ export class SourceSession {
     this.#knownTopics.add(topic);
   }
 }
-
-/** Else an impossible name is a fault of the settings, and to tolerate it would drop every record. */
-const routesByRow = (raw: RawConfig): boolean =>
-  Object.keys(raw).some((name) => name.endsWith(".route.by.field"));
 
 /** Mending the row does not mend a database's log. Among a connector's offsets, a row would pass for one. */
 function checkRoute(given: ConnectRecord, { topic }: ConnectRecord): void {

@@ -4,7 +4,7 @@
 
 import { setMember } from "../../bytes/numeric-names.ts";
 import { changeEventOf, rowSchemaOf, type ChangeEvent } from "../change-event.ts";
-import { bool, list, oneOf, text, type ConfigOf } from "../config.ts";
+import { bool, list, oneOf, text, type ConfigOf, type RawConfig } from "../config.ts";
 import { isStruct, memberOf, oncePerSchema, optional } from "../data.ts";
 import type { ConnectRecord, Header, Schema } from "../data.ts";
 import { defaultsSetting, define, fieldOf, membersOf, withFields } from "./transform.ts";
@@ -80,6 +80,10 @@ export const extractNewRecordState = define(table, (settings) => {
     return { ...routed, value: row, valueSchema: schema && schemaOf(record.valueSchema!) };
   };
 });
+
+/** Of a connector's settings. Else an impossible name is their fault, and to tolerate it would drop every record. */
+export const routesByRow = (raw: RawConfig): boolean =>
+  Object.keys(raw).some((name) => name.endsWith(".route.by.field"));
 
 function handlingOf(settings: Settings): Handling {
   const { "delete.handling.mode": old, "drop.tombstones": drops } = settings;

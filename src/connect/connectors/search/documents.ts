@@ -31,6 +31,17 @@ export function idOf(key: unknown): string {
   return id;
 }
 
+/** Lucene stores half of a sign as U+FFFD. With two names that differ only so, the shard fails and cannot be opened again.
+ *  Throws DataError. */
+export function refuseBrokenNames(document: string): void {
+  // A half is always escaped, and a whole sign never.
+  if (!document.includes("\\ud")) return;
+  JSON.parse(document, (name, value: unknown) => {
+    if (name.isWellFormed()) return value;
+    throw new DataError("A field's name has half of a sign, such as an emoji that was cut");
+  });
+}
+
 /** Without the large values that PostgreSQL did not send, which only a merge into the old document keeps. Throws DataError. */
 export function withoutUnavailable(
   record: ConnectRecord,

@@ -3,16 +3,19 @@
 // Promise: with write.method=insert, each document is its key's last record, whatever is repeated or comes late
 // (generations.ts).
 
+import { bytesOf } from "../../../bytes/unicode.ts";
 import { readableJson } from "../../converters/readable.ts";
 import { DataError, isStruct, kindOf, type SinkRecord } from "../../data.ts";
 import { defineSink, RetriableError, type SinkWriter } from "../../plugin.ts";
 import { isOk, isPassing, unsupported } from "../../remote.ts";
+import { routesByRow } from "../../transforms/new-record-state.ts";
 import { Cluster } from "./cluster.ts";
 import {
   idOf,
   lackingIn,
   mappingOf,
   misreadDates,
+  refuseBrokenNames,
   withoutUnavailable,
   type Mapping,
 } from "./documents.ts";
@@ -117,6 +120,8 @@ class SearchWriter implements SinkWriter {
     const { config } = this.#context;
     // A dead letter that is tried again has the version of its first place, so that it does not replace a later record.
     const { first: origin = record.origin, value, key = null } = record;
+    if (record.topic !== origin.topic && !this.#indices.has(indexOf(record)))
+      this.#checkRoute(indexOf(record));
     const isKeyed =
       key !== null && !config["key.ignore"] && !config["topic.key.ignore"].includes(record.topic);
     const id = isKeyed ? idOf(key) : `${origin.topic}+${origin.partition}+${origin.offset}`;
@@ -141,10 +146,20 @@ class SearchWriter implements SinkWriter {
     const document = readableJson(
       isKeyed ? withoutUnavailable(record, config["write.method"]) : record,
     );
+    refuseBrokenNames(document);
     const lines = isMerged
       ? `{"update":{${place},"retry_on_conflict":5}}\n{"doc":${document},"doc_as_upsert":true}\n`
       : `{"index":{${place}${version}}}\n${document}\n`;
     return { record, place, lines };
+  }
+
+  /** A name with a dot before it is of the cluster's own. Throws DataError. */
+  #checkRoute(index: string): void {
+    const { config, raw } = this.#context;
+    const isLegal = /^[^-_+.]/.test(index) && !/[ "*\\<|,>/?#:\p{Cs}]/u.test(index);
+    const isFit = isLegal && bytesOf(index).length <= 255 && index !== config["generations.index"];
+    if (!isFit && routesByRow(raw))
+      throw new DataError(`The transforms name an impossible index: "${index.slice(0, 300)}"`);
   }
 
   /** The schema's mapping goes into the request only for a user who could not add it behind an index template's. */
@@ -224,7 +239,8 @@ class SearchWriter implements SinkWriter {
         if (!this.#indices.has(index)) await this.#create(index, blank);
     const body = actions.map(({ lines }) => lines).join("");
     const path = "/_bulk?filter_path=errors,items.*.status,items.*.error.type,items.*.error.reason";
-    const answer = await this.#cluster.send(path, { method: "POST", body, expected: [413] });
+    const answer = await this.#cluster.send(path, { method: "POST", body, expected: [400, 413] });
+    if (answer.status === 400) return this.#refuseWhole(actions, answer.text);
     if (answer.status === 413)
       throw new DataError(
         "The cluster takes no request of this size: see to its http.max_content_length",
@@ -242,6 +258,15 @@ class SearchWriter implements SinkWriter {
       else if (this.#isMeantToLose(actions[at].record)) continue;
       this.#overtaken.note(actions[at], isOvertaken ? "overtaken" : "other");
     }
+  }
+
+  /** The documents of updates are read with the request, so one that is malformed fails all. */
+  #refuseWhole(actions: readonly Action[], said: string): void {
+    const [type, reason] = ["x_content_parse_exception", said.slice(0, 300)];
+    if (this.#context.config["write.method"] !== "upsert" || !said.includes(`"${type}"`))
+      throw new Error(`The cluster refuses a bulk request: ${reason}. See to connection.url`);
+    if (actions.length > 1) throw new DataError(`The cluster refuses a document: ${reason}`);
+    this.#check("update", { status: 400, error: { type, reason } });
   }
 
   /** A dead letter that is tried again, or a record whose key may have moved to a new partition. */
