@@ -14,7 +14,7 @@ import {
   type IncomingMessage,
 } from "node:http";
 import { Agent as TlsAgent, request as tlsRequest } from "node:https";
-import { Buffer } from "node:buffer";
+import { Buffer, isUtf8 } from "node:buffer";
 import { BlockList, isIP } from "node:net";
 import type { Duplex } from "node:stream";
 import { sendOnce } from "./deno-resends.ts";
@@ -275,8 +275,18 @@ function boundBody(response: IncomingMessage, { host }: URL, bytesMax = 32 * 1_0
 async function textOf(response: IncomingMessage): Promise<string> {
   const chunks: Buffer[] = [];
   for await (const chunk of response as AsyncIterable<Buffer>) chunks.push(chunk);
-  // As by fetch, a byte order mark is left out.
-  return new TextDecoder().decode(Buffer.concat(chunks));
+  const bytes = Buffer.concat(chunks);
+  // Many servers declare ISO-8859-1 and send UTF-8. As by fetch, a byte order mark is left out.
+  return (isUtf8(bytes) ? new TextDecoder() : declaredDecoderOf(response)).decode(bytes);
+}
+
+function declaredDecoderOf({ headers }: IncomingMessage) {
+  const charset = /;\s*charset="?([\w.:-]+)/i.exec(headers["content-type"] ?? "")?.[1];
+  try {
+    return new TextDecoder(charset);
+  } catch {
+    return new TextDecoder();
+  }
 }
 
 /** Of IPv6, only 2000::/3 is given out. */

@@ -343,3 +343,27 @@ test("a node calls no private address but those that its operator allows", async
     ),
   ).toEqual(['POST /named {"id":1}']);
 }, 60_000);
+
+test("a request that was taken is not repeated for the sake of its answer's body", async () => {
+  await using server = serve(() => new Response(new Uint8Array(33 * 1_048_576)));
+  await writeSink(httpSink, { "http.api.url": server.url }, records.slice(0, 1));
+  expect(server.heard).toHaveLength(1);
+});
+
+test("a topic that a row has named does not climb the URL's path", async () => {
+  await using server = serve();
+  const settings = { "http.api.url": `${server.url}/in/\${topic}/all` };
+  const writing = writeSink(httpSink, settings, [{ topic: "..", value: 1 }]);
+  expect(await failureOf(writing)).toStartWith("DataError: The record's topic");
+});
+
+test.each([
+  ["latin1", "ISO-8859-1"],
+  ["latin1", '"windows-1252"'],
+  ["utf8", "ISO-8859-1"],
+] as const)("the source reads an answer in %s that declares %s", async (encoding, charset) => {
+  const headers = { "content-type": `application/json; charset=${charset}` };
+  await using server = serve(() => new Response(Buffer.from('["Müller"]', encoding), { headers }));
+  const read = await readSource(httpSource, { url: server.url, topic: "t" }, { count: 1 });
+  expect(read.records).toEqual([{ topic: "t", value: "Müller" }]);
+});

@@ -139,6 +139,8 @@ class HttpWriter implements SinkWriter {
         ...(type && { "content-type": type }),
       },
       body,
+      // Else a record that was taken would be sent again and again, for a body that nobody reads.
+      statusSuffices: (status) => isOk({ status }),
     });
     if (isOk(answer) || (onNull === "delete" && [404, 410].includes(answer.status))) return;
     if (refusals.has(answer.status)) throw new DataError(toldBy(new URL(url), answer));
@@ -162,10 +164,13 @@ function urlOf({ topic, key = null }: SinkRecord, template: string): string {
         ? key
         : anyJson(key);
   // No escape keeps ".." from climbing the path, and an empty key would name the whole collection.
-  if (template.includes("${key}") && /^\.{0,2}$/.test(text))
-    throw new DataError("The record's key is missing, empty or dots: it cannot stand in the URL");
+  for (const [name, step] of Object.entries({ key: text, topic }))
+    if (template.includes(`\${${name}}`) && /^\.{0,2}$/.test(step))
+      throw new DataError(
+        `The record's ${name} is missing, empty or dots: it cannot stand in the URL`,
+      );
   return filled(template, {
-    topic: encodeURIComponent(topic),
+    topic: encodeURIComponent(topic.toWellFormed()),
     key: encodeURIComponent(text.toWellFormed()),
   });
 }
