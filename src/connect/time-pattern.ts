@@ -121,8 +121,7 @@ function print(
   }
 }
 
-const dayOfYear = (date: Date): number =>
-  Math.floor((+date - Date.UTC(date.getUTCFullYear(), 0)) / dayMs) + 1;
+const dayOfYear = (date: Date): number => (+date - new Date(date).setUTCMonth(0, 1)) / dayMs + 1;
 
 /** A number takes all digits, unless another number follows at once. */
 function formOf(token: Token, next: Token | undefined): string {
@@ -145,10 +144,19 @@ function instantOf(parts: ReadonlyMap<string, string>): number | null {
   const month = +name || months.findIndex((one) => one.toLowerCase().startsWith(name)) + 1;
   const hour = number("H", (number("h") % 12) + (/^p/i.test(parts.get("a") ?? "") ? 12 : 0));
   const date = new Date(0);
-  date.setUTCFullYear(year, month - 1, number("d", number("D", 1)));
+  if (parts.has("w") && !parts.has("d") && !parts.has("D"))
+    date.setUTCFullYear(year, 0, dayOfWeekDate(year, number("w"), parts.get("E")));
+  else date.setUTCFullYear(year, month - 1, number("d", number("D", 1)));
   date.setUTCHours(hour, number("m"), number("s"), Number((parts.get("S") ?? "0").slice(0, 3)));
   const ms = +date - offsetIn(parts.get("X") ?? parts.get("Z") ?? parts.get("z") ?? "") * minuteMs;
   return month === 0 || Number.isNaN(ms) ? null : ms;
+}
+
+/** Counted from January 1 as 1; NaN: no such weekday. January 4 is in the first week, which begins on a Monday. */
+function dayOfWeekDate(year: number, week: number, weekday = "Mon"): number {
+  const named = weekdays.findIndex((one) => one.toLowerCase().startsWith(weekday.toLowerCase()));
+  const fourth = new Date(new Date(0).setUTCFullYear(year, 0, 4)).getUTCDay();
+  return named < 0 ? NaN : 4 - ((fourth + 6) % 7) + 7 * (week - 1) + ((named + 6) % 7);
 }
 
 function offsetIn(text: string): number {

@@ -29,14 +29,18 @@ export const regexRouter = define(
   },
   ({ regex, replacement }) => {
     const expression = compiled(regex);
+    const [count, named] = [expression.groupCount(), expression.namedGroups()];
     const filled = (groupOf: (group: string | number) => string | null) =>
       replacement.replaceAll(
-        /\\(.)|\$(\d)|\$\{(\w+)\}/g,
-        (_, plain?: string, number?: string, name = "") => {
-          return plain ?? groupOf(number === undefined ? name : Number(number)) ?? "";
+        /\\(.)|\$(\d+)|\$\{(\w+)\}/g,
+        (_, plain?: string, digits?: string, name = "") => {
+          if (digits === undefined) return plain ?? groupOf(name) ?? "";
+          // As in Java, a number has as many digits as name a group.
+          let end = digits.length;
+          while (end > 1 && Number(digits.slice(0, end)) > count) end -= 1;
+          return (groupOf(Number(digits.slice(0, end))) ?? "") + digits.slice(end);
         },
       );
-    const [count, named] = [expression.groupCount(), expression.namedGroups()];
     filled((group) => {
       if (typeof group === "number" ? group <= count : group in named) return null;
       return refuseSetting("replacement", `names the group ${group}, which regex does not have`);

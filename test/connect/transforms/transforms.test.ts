@@ -141,6 +141,7 @@ test.each([
     "year=2026/month=01/day=01/hour=00",
   ],
   ["yyyy-MM-dd HH:mmXXX", "America/St_Johns", "2026-07-01T12:00:00Z", "2026-07-01 09:30-02:30"],
+  ["yyyy-DDD", "UTC", "0001-02-01T00:00:00Z", "0001-032"],
   ["YYYY-'W'ww", "UTC", "2025-12-29T00:00:00Z", "2026-W01"],
 ])("%s in %s", (pattern, zone, time, text) => {
   expect(timePattern(pattern, zone).format(Date.parse(time))).toBe(text);
@@ -151,6 +152,9 @@ test.each([
   ["s.SSSSSS", "0.84", 840],
   ["s.SSSSSS", "0.05", 50],
   ["s.SSS", "0.84", 84],
+  ["YYYY-'W'ww", "2026-W01", Date.parse("2025-12-29")],
+  ["YYYY-'W'ww EEE", "2020-W53 Sun", Date.parse("2021-01-03")],
+  ["yyyy-MM-dd ww", "2026-03-05 10", Date.parse("2026-03-05")],
 ])("%s reads %s as %d ms", (pattern, text, ms) => {
   expect(timePattern(pattern).parse(text)).toBe(ms);
 });
@@ -169,4 +173,18 @@ test.each([
   const event = { op: "c", source: {}, after: row };
   for (const value of [row, event, event]) chain.apply({ topic: "t", key: row, value });
   expect(told).toEqual(Array(count).fill(expect.stringContaining(`does not hide ${name}`)));
+});
+
+test.each([
+  ["$10", "j"],
+  ["$11", "a1"],
+  ["$01$100", "aj0"],
+])("RegexRouter takes as many digits of %s as name a group, as Java does", (replacement, topic) => {
+  const chain = chainOf({
+    transforms: "t",
+    "transforms.t.type": "RegexRouter",
+    "transforms.t.regex": "(.)".repeat(10),
+    "transforms.t.replacement": replacement,
+  });
+  expect(chain.apply({ topic: "abcdefghij", value: 1 })?.topic).toBe(topic);
 });
