@@ -1,5 +1,6 @@
 // Records of a source in batches that fit one commit.
 
+import { Buffer } from "node:buffer";
 import { oncePerSchema, type ConnectRecord } from "./data.ts";
 import type { SourceBatch } from "./plugin.ts";
 
@@ -15,26 +16,31 @@ export function* inBatches(
   records: readonly ConnectRecord[],
   position: Pick<SourceBatch, "partition" | "offset">,
 ): Generator<SourceBatch> {
-  let [start, bytes, schemaBytes] = [0, 0, 0];
-  for (const [index, { value, valueSchema }] of records.entries()) {
-    const [weight, schemaWeight] = [weightOf(value), valueSchema ? schemaWeightOf(valueSchema) : 0];
-    const isHeavy = bytes + weight > bytesMax || schemaBytes + schemaWeight > schemaBytesMax;
-    if (index > start && (index - start === recordsMax || isHeavy)) {
-      yield { records: records.slice(start, index) };
-      [start, bytes, schemaBytes] = [index, 0, 0];
-    }
-    bytes += weight;
-    schemaBytes += schemaWeight;
+  for (let start = 0, end; start < records.length; start = end) {
+    end = batchEnd(records, start);
+    yield { records: records.slice(start, end), ...(end === records.length && position) };
   }
-  if (records.length > 0) yield { records: records.slice(start), ...position };
+}
+
+/** Of the longest batch that begins at `start`, which has at least one record. */
+export function batchEnd(records: readonly ConnectRecord[], start: number): number {
+  const end = Math.min(records.length, start + recordsMax);
+  let [bytes, schemaBytes] = [0, 0];
+  for (let index = start; index < end; index++) {
+    const { value, valueSchema } = records[index];
+    bytes += weightOf(value);
+    schemaBytes += valueSchema ? schemaWeightOf(valueSchema) : 0;
+    if (index > start && (bytes > bytesMax || schemaBytes > schemaBytesMax)) return index;
+  }
+  return end;
 }
 
 /** About the bytes of a value as JSON. */
 export function weightOf(value: unknown): number {
-  if (typeof value === "string" || value instanceof Uint8Array) return value.length + 2;
+  if (typeof value === "string" || value instanceof Uint8Array) return Buffer.byteLength(value) + 2;
   if (typeof value !== "object" || value === null) return 8;
   return Object.entries(value).reduce(
-    (sum, [name, member]) => sum + name.length + 4 + weightOf(member),
+    (sum, [name, member]) => sum + Buffer.byteLength(name) + 4 + weightOf(member),
     2,
   );
 }

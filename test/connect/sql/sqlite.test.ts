@@ -241,7 +241,7 @@ test("JSON that is nested too deep is the record's fault", async () => {
 test("a wide table's rows come in batches that fit a commit with their schemas, each with its offset", async () => {
   const columns = Array.from({ length: 499 }, (_, at) => `c${at} INT`);
   database.exec(`CREATE TABLE wide (id INTEGER PRIMARY KEY, ${columns.join()});
-    WITH n(id) AS (SELECT 1 UNION ALL SELECT id + 1 FROM n LIMIT 100) INSERT INTO wide (id) SELECT id FROM n`);
+    WITH n(id) AS (SELECT 1 UNION ALL SELECT id + 1 FROM n LIMIT 700) INSERT INTO wide (id) SELECT id FROM n`);
   const settings = {
     "connection.url": `jdbc:sqlite:${path}`,
     mode: "incrementing",
@@ -249,9 +249,31 @@ test("a wide table's rows come in batches that fit a commit with their schemas, 
     "table.whitelist": "wide",
   };
   const { records, offsets } = await readSource(sqlSource, settings, { count: 1 });
-  expect(records.length * 500).toBeLessThanOrEqual(20_000);
-  const rest = await readSource(sqlSource, settings, { count: 100 - records.length, offsets });
+  const { valueSchema, value } = records[0];
+  expect(records.length * JSON.stringify([valueSchema, value]).length).toBeLessThan(24 * 1_048_576);
+  expect(records.length).toBeLessThan(700);
+  const rest = await readSource(sqlSource, settings, { count: 700 - records.length, offsets });
   expect([...records, ...rest.records]).toMatchObject(
-    Array.from({ length: 100 }, (_, at) => ({ value: { id: at + 1 } })),
+    Array.from({ length: 700 }, (_, at) => ({ value: { id: at + 1 } })),
   );
+});
+
+test("heavy rows are cut between two times, so that a new task repeats none", async () => {
+  database.exec(`CREATE TABLE heavy (id INTEGER PRIMARY KEY, at TIMESTAMP, body TEXT);
+    WITH n(id) AS (SELECT 0 UNION ALL SELECT id + 1 FROM n LIMIT 9)
+    INSERT INTO heavy SELECT id, '2020-01-01 00:00:0' || (id / 3), hex(zeroblob(450000)) FROM n`);
+  const settings = {
+    "connection.url": `jdbc:sqlite:${path}`,
+    mode: "timestamp",
+    "timestamp.column.name": "at",
+    "table.whitelist": "heavy",
+  };
+  const first = await readSource(sqlSource, settings, { count: 1 });
+  const second = await readSource(sqlSource, settings, { count: 1, offsets: first.offsets });
+  expect(
+    [first, second].map(({ records }) => records.map(({ value }) => Object(value).id)),
+  ).toEqual([
+    [0, 1, 2],
+    [3, 4, 5],
+  ]);
 });

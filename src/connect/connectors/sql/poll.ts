@@ -4,8 +4,7 @@
 // differ in it: rows of the same time come together, or again. Rows that no position can reach are told by a warning.
 
 import { isDeepStrictEqual } from "node:util";
-import { portions } from "../../../portions.ts";
-import { inBatches } from "../../batches.ts";
+import { batchEnd, inBatches } from "../../batches.ts";
 import { dayMs } from "../../converters/value-text.ts";
 import { int64, logical, scaleOf, structSchema, type Schema } from "../../data.ts";
 import type { Position, SourceBatch } from "../../plugin.ts";
@@ -47,8 +46,6 @@ const pollsPerSearch = 20;
 const aheadSeconds = 1_800;
 /** Rows of one time that wait for the last of them. */
 const tiedMax = 10_000;
-/** Of a batch. JsonConverter repeats each cell's schema in each record, up to 400 bytes that no weight of the values tells. */
-const cellsMax = 20_000;
 
 export class Poll {
   readonly #context: SqlSourceContext;
@@ -114,7 +111,8 @@ export class Poll {
   async *#read(sql: string): AsyncGenerator<SourceBatch> {
     let held: Row[] = [];
     let columns: readonly Column[] = [];
-    for await (const part of this.#partsOf(sql)) {
+    const rowsMax = this.#context.config["batch.max.rows"];
+    for await (const part of this.#link.database.scan(sql, [], rowsMax)) {
       const rows = [...held, ...part.rows];
       const last = this.#markOf(rows.at(-1) ?? []);
       const end =
@@ -128,13 +126,6 @@ export class Poll {
         yield* this.#batchesOf(held.splice(0, held.length - 1), columns, "as before");
     }
     yield* this.#batchesOf(held, columns, "behind");
-  }
-
-  async *#partsOf(sql: string): AsyncGenerator<Rows> {
-    const rowsMax = this.#context.config["batch.max.rows"];
-    for await (const { columns, rows } of this.#link.database.scan(sql, [], rowsMax))
-      for (const some of portions(rows, Math.ceil(cellsMax / columns.length)))
-        yield { columns, rows: some };
   }
 
   async #order(): Promise<Order> {
@@ -280,7 +271,6 @@ export class Poll {
       .slice(0, all.length - this.#parts.length)
       .map((one) => fitted(one, config["numeric.mapping"]));
     refuseTwins(columns, rows);
-    if (this.#parts.length > 0) this.#noteMarks(rows);
     const valueSchema = this.#schemaOf(columns);
     const records = rows.map((row) => ({
       topic: config["topic.prefix"] + (table ?? ""),
@@ -292,17 +282,32 @@ export class Poll {
         ]),
       ),
     }));
-    if (position === "as before" || this.#parts.length === 0) {
-      yield* inBatches(records, {});
-      return;
+    if (this.#parts.length === 0) return yield* inBatches(records, {});
+    for (let start = 0, end; start < rows.length; start = end) {
+      const most = batchEnd(records, start);
+      const between = position === "behind" ? this.#lastChange(rows, { start, end: most }) : start;
+      end = between > start ? between : most;
+      this.#noteMarks(rows.slice(start, end));
+      yield {
+        records: records.slice(start, end),
+        ...(between > start && this.#passTo(rows[end - 1])),
+      };
     }
-    const marks = rows
-      .at(-1)!
-      .slice(columns.length)
+  }
+
+  /** The last place up to `end` that is not between two rows of one mark; `start`: there is none behind that. */
+  #lastChange(rows: readonly Row[], { start, end }: { start: number; end: number }): number {
+    if (end === rows.length) return end;
+    const mark = this.#markOf(rows[end]);
+    return start + 1 + rows.slice(start, end).findLastIndex((row) => this.#markOf(row) !== mark);
+  }
+
+  #passTo(row: Row): Pick<SourceBatch, "partition" | "offset"> {
+    const marks = row
+      .slice(-this.#parts.length)
       .map((mark) => (typeof mark === "bigint" ? String(mark) : (mark as string | number)));
     this.#position = Object.fromEntries(this.#parts.map((part, at) => [part, marks[at]]));
-    const offset = { ...this.#position, by: this.#by };
-    yield* inBatches(records, { partition: this.#partition, offset });
+    return { partition: this.#partition, offset: { ...this.#position, by: this.#by } };
   }
 
   #noteMarks(rows: readonly Row[]): void {
