@@ -1,10 +1,13 @@
 // Lists of connectors, when the status of one cannot be had.
 
 import { afterAll, expect, spyOn, test } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { ConnectorAdmin } from "../../src/connect/connector-admin.ts";
+import { allConnectors, infoOf } from "../../src/connect/runtime/plugins.ts";
 import { Fault } from "../../src/errors.ts";
 import { startBroker } from "../../src/testing/index.ts";
-import { connectAt } from "./rest.ts";
+import { connectAt, scratchFolder } from "./rest.ts";
 
 const broker = await startBroker();
 afterAll(() => broker[Symbol.asyncDispose]());
@@ -23,3 +26,9 @@ test.each(["/connectors?expand=status", "/v1/connectors"])(
   },
   30_000,
 );
+
+test("a plugin without a table of settings does not spoil the list of all", async () => {
+  using folder = scratchFolder();
+  writeFileSync(join(folder.path, "bare.js"), 'export default { type: "sink", name: "bare" };');
+  expect((await allConnectors(folder.path)).map(infoOf)).not.toBeEmpty();
+});

@@ -263,3 +263,10 @@ test("an HTTP sink that is no longer wanted sends no more of its page, and commi
   expect(sent).toEqual(["/a", "/b"]);
   expect(await groupOffsets(client, "slept")).toMatchObject([{ offset: 2 }]);
 });
+
+test("a plugin that takes no record at a time is told so, though its close() has no promise", async () => {
+  await broker.send("none", { value: { id: 1 } });
+  const writer = { recordsMax: NaN, async write() {}, close() {} };
+  using _ = spyOn(sqlSink, "open").mockResolvedValue(writer as never);
+  expect(await copy("none", 1).catch(String)).toContain("recordsMax must be 1 or more, got NaN");
+});

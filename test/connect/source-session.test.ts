@@ -112,3 +112,16 @@ test("offsets are read to the leader's end, not to the one that a lagging replic
     });
   expect((await stored.read()).rewinds).toBe(3);
 });
+
+test.each([
+  [{ offset: 7 }, "offset must be an object"],
+  [{ offset: 0 }, "offset must be an object"],
+  [{ offset: { at: 1 }, partition: { table: { name: "a" } } }, "partition must be a flat object"],
+])("a plugin's position %j is refused, for it would be stored as another", async (place, said) => {
+  await using broker = await startBroker();
+  using _ = spyOn(fileSource, "read").mockImplementation(async function* () {
+    yield { records: [], ...place } as never;
+    throw new Error("Its server has gone");
+  });
+  expect(await failureOf(connect(broker.url), {})).toContain(said);
+});

@@ -78,8 +78,10 @@ function namesOf({ name, aliases = [] }: Connector): string[] {
 }
 
 function isConnector(value: unknown): value is Connector {
-  const { type, name } = Object(value) as Partial<Connector>;
-  return typeof name === "string" && (type === "source" || type === "sink");
+  const { type, name, config } = Object(value) as Partial<Connector>;
+  return (
+    typeof name === "string" && config instanceof Object && (type === "source" || type === "sink")
+  );
 }
 
 /** Paths by name without the ending. */

@@ -85,12 +85,20 @@ export class SinkSession {
     } finally {
       signal.removeEventListener("abort", hurry);
       over.abort();
-      await writer?.close?.().catch((thrown: unknown) => context.log("warn", String(thrown)));
+      try {
+        await writer?.close?.();
+      } catch (thrown) {
+        context.log("warn", String(thrown));
+      }
     }
   }
 
   async #deliverAll(writer: SinkWriter, places: readonly Place[], fence: Fence): Promise<void> {
     const { client, world, signal } = this.#task;
+    const { recordsMax = Infinity } = writer;
+    // Else it would read on and on, and deliver nothing.
+    if (!(recordsMax >= 1))
+      throw new Error(`The sink's recordsMax must be 1 or more, got ${recordsMax}`);
     const [instance, settings, progress] = [this.#instance, this.#settings, this.#progress];
     const bury = (letters: readonly AtomicRecord[]) => this.#bury(letters, fence);
     const delivery = new Delivery({ instance, settings, progress, writer, bury });

@@ -10,7 +10,7 @@ import type { Task } from "../../jobs/task.ts";
 import { topicNameFault } from "../../legal-topic-name.ts";
 import { nextTurn, sleep } from "../../world.ts";
 import { offsetsTopicOf } from "../connector-spec.ts";
-import { DataError, type ConnectRecord } from "../data.ts";
+import { DataError, isStruct, kindOf, type ConnectRecord } from "../data.ts";
 import { pause, type Source, type SourceBatch } from "../plugin.ts";
 import { routesByRow } from "../transforms/new-record-state.ts";
 import { CommitQueue, type EncodedBatch } from "./commit-queue.ts";
@@ -161,6 +161,7 @@ export class SourceSession {
       }
     }
     const { partition = {}, offset } = batch;
+    checkPosition(batch);
     const committed = (): void => {
       progress.done(records.length);
       batch.committed?.();
@@ -188,6 +189,14 @@ function checkRoute(given: ConnectRecord, { topic }: ConnectRecord): void {
     ? "names that begin with __ are kept for the nodes' own"
     : topicNameFault(topic);
   if (fault !== null) throw new DataError(`The transforms name an impossible topic: ${fault}`);
+}
+
+/** A plugin's types are not checked: 7 would be stored as {}, and two partitions that differ in an inner object as one. */
+function checkPosition({ partition = {}, offset }: SourceBatch): void {
+  if (typeof (offset ?? {}) !== "object")
+    throw new Error(`A batch's offset must be an object such as { at: 7 }, got ${kindOf(offset)}`);
+  if (typeof partition !== "object" || Object.values(partition).some(isStruct))
+    throw new Error("A batch's partition must be a flat object such as { table: 'orders' }");
 }
 
 function aborted(signal: AbortSignal): Promise<void> {
