@@ -11,7 +11,7 @@ async function outcomeOf(
   record: Partial<ConnectRecord>,
   { settings = {}, bulk }: { settings?: RawConfig; bulk?: Response } = {},
 ): Promise<string> {
-  await using server = Bun.serve({
+  using server = Bun.serve({
     port: 0,
     hostname: "127.0.0.1",
     fetch({ method, url }) {

@@ -4,7 +4,7 @@
 // differ in it: rows of the same time come together, or again. Rows that no position can reach are told by a warning.
 
 import { isDeepStrictEqual } from "node:util";
-import { batchEnd, inBatches } from "../../batches.ts";
+import { batchEnd } from "../../batches.ts";
 import { dayMs } from "../../converters/value-text.ts";
 import { int64, logical, scaleOf, structSchema, type Schema } from "../../data.ts";
 import type { Position, SourceBatch } from "../../plugin.ts";
@@ -282,12 +282,12 @@ export class Poll {
         ]),
       ),
     }));
-    if (this.#parts.length === 0) return yield* inBatches(records, {});
+    const hasPosition = position === "behind" && this.#parts.length > 0;
     for (let start = 0, end; start < rows.length; start = end) {
       const most = batchEnd(records, start);
-      const between = position === "behind" ? this.#lastChange(rows, { start, end: most }) : start;
+      const between = hasPosition ? this.#lastChange(rows, { start, end: most }) : start;
       end = between > start ? between : most;
-      this.#noteMarks(rows.slice(start, end));
+      if (this.#parts.length > 0) this.#noteMarks(rows.slice(start, end));
       yield {
         records: records.slice(start, end),
         ...(between > start && this.#passTo(rows[end - 1])),
