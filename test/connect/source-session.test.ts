@@ -6,6 +6,7 @@ import { fileSource } from "../../src/connect/connectors/file.ts";
 import type { SourceBatch } from "../../src/connect/plugin.ts";
 import { run } from "../../src/connect/runtime/connector-job.ts";
 import { StoredOffsets } from "../../src/connect/runtime/offsets.ts";
+import { findTopic } from "../../src/jobs/client-errors.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { systemWorld } from "../../src/world.ts";
 
@@ -44,9 +45,11 @@ function failureOf(client: Client, more: object): Promise<unknown> {
 
 test("a row that names an impossible topic is one that cannot be stored", async () => {
   await using broker = await startBroker();
+  await broker.send("c_d", { value: 1 });
   let topic = "rows";
   using _ = spyOn(fileSource, "read").mockImplementation(async function* () {
-    const rows = ["a b", "__jobs", "__connect_offsets.s", "out"].map((to) => ({ to }));
+    const kept = ["__jobs", "._jobs", "__connect_offsets.s", "_schemas"];
+    const rows = ["a b", ...kept, "a_b", "a.b", "c.d", "out"].map((to) => ({ to }));
     yield { records: rows.map((after) => ({ topic, value: { op: "c", source: {}, after } })) };
     throw new Error("Its server has gone");
   });
@@ -60,6 +63,8 @@ test("a row that names an impossible topic is one that cannot be stored", async 
   expect(await failureOf(client, routing)).toContain("set errors.tolerance=all");
   expect(await failureOf(client, { ...routing, ...tolerant })).toContain("Its server has gone");
   expect(await broker.read("out")).toHaveLength(1);
+  expect(await broker.read("a_b")).toHaveLength(1);
+  expect(await findTopic(client, "_schemas")).toBeNull();
   expect((await broker.read("__connect_offsets.s")).map(({ key }) => key)).not.toContain(null);
   // A name that is no row's is a fault of the settings: every record would be passed over.
   const renaming = {

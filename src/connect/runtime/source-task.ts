@@ -5,9 +5,11 @@
 // The order matters: once the fence is raised no former owner can commit, so the offsets that are read then are final.
 
 import type { AtomicRecord, Fence } from "../../../edge/client/client.ts";
-import { lacksTopic } from "../../jobs/client-errors.ts";
+import { collisionKey } from "../../cluster/topic-names.ts";
+import { findTopic, lacksTopic } from "../../jobs/client-errors.ts";
 import type { Task } from "../../jobs/task.ts";
 import { topicNameFault } from "../../legal-topic-name.ts";
+import { schemasTopic } from "../../registry/topic.ts";
 import { nextTurn, sleep } from "../../world.ts";
 import { offsetsTopicOf } from "../connector-spec.ts";
 import { DataError, isStruct, kindOf, type ConnectRecord } from "../data.ts";
@@ -150,7 +152,7 @@ export class SourceSession {
         if (record === null) continue;
         if (!this.#knownTopics.has(record.topic)) {
           if (record.topic !== given.topic && routesByRow(this.#instance.raw))
-            checkRoute(given, record);
+            await this.#checkRoute(given, record);
           await this.#meet(record.topic);
         }
         const encoded = pipeline.encode(record);
@@ -174,21 +176,34 @@ export class SourceSession {
     };
   }
 
+  /** Mending the row does not mend a database's log. Among a connector's offsets, a row would pass for one. */
+  async #checkRoute(given: ConnectRecord, { topic }: ConnectRecord): Promise<void> {
+    const key = collisionKey(topic);
+    // A heartbeat's topic begins so too.
+    const isKept = (key.startsWith("__") && !given.topic.startsWith("__")) || key === schemasTopic;
+    const fault = isKept
+      ? `${schemasTopic} and names that begin with __ are kept for the nodes' own`
+      : (topicNameFault(topic) ?? (await this.#collisionOf(topic)));
+    if (fault !== null) throw new DataError(`The transforms name an impossible topic: ${fault}`);
+  }
+
+  /** Also with topics that the next commit will make. */
+  async #collisionOf(topic: string): Promise<string | null> {
+    const { client } = this.#task;
+    const [prefix] = topic.split(/[._]/);
+    if (prefix === topic || (await findTopic(client, topic)) !== null) return null;
+    const listed = await Array.fromAsync(client.admin.listTopics({ prefix }), ({ name }) => name);
+    const other = [...this.#knownTopics, ...listed].find(
+      (name) => name !== topic && collisionKey(name) === collisionKey(topic),
+    );
+    return other === undefined ? null : `${topic} collides with ${other}`;
+  }
+
   async #meet(topic: string): Promise<void> {
     const options = creationOf(this.#instance.raw, topic);
     if (options !== null) await createTopic(this.#task.client, topic, options);
     this.#knownTopics.add(topic);
   }
-}
-
-/** Mending the row does not mend a database's log. Among a connector's offsets, a row would pass for one. */
-function checkRoute(given: ConnectRecord, { topic }: ConnectRecord): void {
-  // A heartbeat's topic begins so too.
-  const isKept = topic.startsWith("__") && !given.topic.startsWith("__");
-  const fault = isKept
-    ? "names that begin with __ are kept for the nodes' own"
-    : topicNameFault(topic);
-  if (fault !== null) throw new DataError(`The transforms name an impossible topic: ${fault}`);
 }
 
 /** A plugin's types are not checked: 7 would be stored as {}, and two partitions that differ in an inner object as one. */
