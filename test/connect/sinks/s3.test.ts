@@ -162,3 +162,10 @@ test("a field names its folder, nested or flattened", async () => {
 test("in Parquet, a date of the wrong width is a plain number", async () => {
   expect(await parquetCell("int64", "Date", 1)).toBe(1n);
 });
+
+test("a topic that a row has named is refused if no key can hold it", async () => {
+  for (const topic of ["a/../b", "a\ud83d", "ü".repeat(600)])
+    expect(await failureOf(writeSink(s3Sink, bucket.settings, [{ topic, value: 1 }]))).toBe(
+      "DataError: The record's topic cannot name a folder",
+    );
+});

@@ -25,6 +25,10 @@ export const s3Sink = defineSink({
 
 const dotSteps = /(^|\/)\.\.?(\/|$)/;
 
+/** A transform may take a topic's name from a row. A whole key has at most 1,024 bytes, and a sign up to three. */
+const isFolder = (topic: string): boolean =>
+  topic.length <= 255 && topic.isWellFormed() && !dotSteps.test(topic);
+
 function validate(config: S3Settings, raw: RawConfig): ConfigErrors {
   const errors = {
     ...unsupported(raw, {
@@ -118,7 +122,7 @@ class S3Writer implements SinkWriter {
       if (config["behavior.on.null.values"] === "ignore") return null;
       throw new DataError("The record is a tombstone, and behavior.on.null.values is fail");
     }
-    if (dotSteps.test(record.topic)) throw new DataError("The record's topic cannot name a folder");
+    if (!isFolder(record.topic)) throw new DataError("The record's topic cannot name a folder");
     const ms =
       this.#partitioner.isTimed || config["rotate.interval.ms"] > 0
         ? timeOf(record, config, now)
