@@ -385,4 +385,18 @@ function uniqueTest(target: Target): void {
     expect(await failureOf(write({ id: 2, mail: "a", n: 2 }))).toMatch(/^DataError.*unique/i);
     expect(await target.query("SELECT id, n FROM mails")).toEqual([{ id: 1, n: 1 }]);
   });
+
+  test.if(target.kind === "mysql")(
+    "an upsert does not move a key that follows the clock",
+    async () => {
+      await target.query(
+        "CREATE TABLE moving (id INT, at DATETIME ON UPDATE CURRENT_TIMESTAMP, n INT, PRIMARY KEY (id, at))",
+      );
+      const upsert = { "insert.mode": "upsert", "pk.mode": "record_key" };
+      const key = { id: 1, at: "2020-01-01 00:00:00" };
+      const records = [1, 2, 3].map((n) => ({ topic: "moving", key, value: { n } }));
+      await writeSink(sqlSink, { ...target.connection, ...upsert }, records);
+      expect(await target.query("SELECT YEAR(at) y, n FROM moving")).toEqual([{ y: 2020, n: 3 }]);
+    },
+  );
 }

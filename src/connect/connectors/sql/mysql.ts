@@ -68,8 +68,10 @@ function dialectOf({ timeoutMs }: Server, keyCollation = "utf8mb4_bin"): Dialect
 function onConflict(keys: readonly string[], others: readonly string[]): string {
   const isSame = keys.map((name) => `${name} <=> VALUES(${name})`).join(" AND ");
   const guard = `${keys[0]} = IF(~0 + (NOT (${isSame})), ${keys[0]}, NULL)`;
+  // One that is not set would move if it has ON UPDATE CURRENT_TIMESTAMP.
+  const kept = keys.slice(1).map((name) => `${name} = ${name}`);
   const changes = others.map((name) => `${name} = VALUES(${name})`);
-  return `ON DUPLICATE KEY UPDATE ${[guard, ...changes].join(", ")}`;
+  return `ON DUPLICATE KEY UPDATE ${[guard, ...kept, ...changes].join(", ")}`;
 }
 
 /** By the protocol's number of the type. Each integer has room for its unsigned form. */
