@@ -14,3 +14,9 @@ export function topicNameFault(name: string): string | null {
   if (!legal.test(name)) return `only a-z, A-Z, 0-9, ".", "_" and "-" are allowed, got "${name}"`;
   return null;
 }
+
+/** Two names with one collision key cannot both exist: Kafka's metric names turn "." into "_", so tools that read them
+ *  would mix the two topics up. */
+export function collisionKey(name: string): string {
+  return name.replaceAll(".", "_");
+}

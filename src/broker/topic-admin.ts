@@ -14,8 +14,8 @@ import { rulesFault, rulesRefusal } from "../cluster/placement-faults.ts";
 import { place } from "../cluster/placement.ts";
 import { ProposedLoads } from "../cluster/proposed-loads.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
-import { collisionKey, isInternalTopic } from "../cluster/topic-names.ts";
-import { topicNameFault } from "../legal-topic-name.ts";
+import { isInternalTopic } from "../cluster/topic-names.ts";
+import { collisionKey, topicNameFault } from "../legal-topic-name.ts";
 import {
   changeConfigs,
   checkCompactionLags,

@@ -22,7 +22,7 @@ import {
   type NodeState,
 } from "./node-registry.ts";
 import { SecurityState, type SecurityData } from "./security-state.ts";
-import { collisionKey } from "./topic-names.ts";
+import { collisionKey } from "../legal-topic-name.ts";
 import { changeConfigs, type ConfigValues } from "./topic-settings.ts";
 import { confirm, reassign, release, replace, replicasOf, type TopicState } from "./topic-state.ts";
 import { refuseMirrored, refuseRevision } from "./topic-owner.ts";

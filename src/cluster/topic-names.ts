@@ -1,10 +1,4 @@
-// Topic names: which of them collide, and which are the node's own.
-
-/** Two names with one collision key cannot both exist: Kafka's metric names turn "." into "_", so tools that read them
- *  would mix the two topics up. */
-export function collisionKey(name: string): string {
-  return name.replaceAll(".", "_");
-}
+// Topic names: which of them are the node's own.
 
 export const auditTopic = "__audit_log";
 export const durableStreamsTopic = "__durable_streams";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { collisionKey, isInternalTopic } from "../../src/cluster/topic-names.ts";
-import { topicNameFault } from "../../src/legal-topic-name.ts";
+import { isInternalTopic } from "../../src/cluster/topic-names.ts";
+import { collisionKey, topicNameFault } from "../../src/legal-topic-name.ts";
 
 test.each([["orders"], ["a"], ["A.b_c-9"], ["..."], ["__consumer_offsets"], ["x".repeat(249)]])(
   "%p is a topic name",

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import * as fc from "fast-check";
-import { collisionKey } from "../../src/cluster/topic-names.ts";
+import { collisionKey } from "../../src/legal-topic-name.ts";
 import { topicNameFault } from "../../src/legal-topic-name.ts";
 import { S2Error } from "../../src/s2/errors.ts";
 import { topicOf } from "../../src/s2/names.ts";

@@ -5,10 +5,9 @@
 // The order matters: once the fence is raised no former owner can commit, so the offsets that are read then are final.
 
 import type { AtomicRecord, Fence } from "../../../edge/client/client.ts";
-import { collisionKey } from "../../cluster/topic-names.ts";
 import { findTopic, lacksTopic } from "../../jobs/client-errors.ts";
 import type { Task } from "../../jobs/task.ts";
-import { topicNameFault } from "../../legal-topic-name.ts";
+import { collisionKey, topicNameFault } from "../../legal-topic-name.ts";
 import { schemasTopic } from "../../registry/topic.ts";
 import { nextTurn, sleep } from "../../world.ts";
 import { offsetsTopicOf } from "../connector-spec.ts";
