@@ -54,7 +54,7 @@ export class Subscriptions {
   }
 
   /** Streams that are there are linked at their tails. False: it was there already, with that configuration; it goes on
-   *  with this credential if that is of its owner, or the one before has ended. */
+   *  with this credential and address if the credential is of its owner, or the one before has ended. */
   async create(wish: NewSubscription): Promise<boolean> {
     const { catalog, world } = this.#parts;
     const { id, config } = wish;
@@ -69,7 +69,7 @@ export class Subscriptions {
       const before = table.subscriptions.get(id);
       isNew = before === undefined;
       if (before !== undefined && JSON.stringify(before.config) === JSON.stringify(config))
-        return this.#handOver(before, wish.owner);
+        return this.#handOver(before, wish);
       if (before !== undefined)
         throw new Rejection("SUBSCRIPTION_EXISTS", `${id} exists with another configuration`);
       const { principal } = wish.owner;
@@ -222,13 +222,14 @@ export class Subscriptions {
     return security.ended(caller) === null && security.allows(caller, action, topic);
   }
 
-  #handOver(before: Subscription, owner: Subscription["owner"]): TextRecord[] {
+  #handOver(before: Subscription, { owner, rootUrl }: NewSubscription): TextRecord[] {
     const { security } = this.#parts;
     const isFree =
       ownerOf(owner) === ownerOf(before.owner) ||
       security.ended(callerFor(security, before.owner))?.code === "authentication_failed";
-    const isSame = JSON.stringify(owner) === JSON.stringify(before.owner);
-    return isFree && !isSame ? [rows.subscription(before.id, { ...before, owner })] : [];
+    const after = { ...before, owner, rootUrl };
+    const isSame = JSON.stringify(after) === JSON.stringify(before);
+    return isFree && !isSame ? [rows.subscription(before.id, after)] : [];
   }
 
   #links(subscription: Subscription, paths: readonly string[]): Link[] {

@@ -1,9 +1,10 @@
 // Subscriptions across nodes and their deaths, with leases that run out and webhooks that fail.
 
 import { expect, setDefaultTimeout, test } from "bun:test";
+import { offsetText } from "../../src/durable-streams/names.ts";
 import { startCluster } from "../../src/testing/index.ts";
 import { until } from "../node/cluster-processes.ts";
-import { ask, statusOf, textOf } from "./requests.ts";
+import { ask, root, statusOf, textOf } from "./requests.ts";
 
 setDefaultTimeout(60_000);
 
@@ -79,4 +80,27 @@ test("a webhook that failed is told again by the next leader, under the same key
   const acked = `"acked_offset":"${calls[0].wake.streams[0].tail_offset}"`;
   await until("it is acknowledged", async () => (await textOf(cluster, path)).includes(acked));
   expect(calls.at(-1)).toEqual(calls[0]);
+});
+
+test("the same PUT at another address leads the callbacks there, and keeps the cursors", async () => {
+  const called = Promise.withResolvers<Wake & { callback_url: string }>();
+  using receiver = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    async fetch(request) {
+      called.resolve((await request.json()) as Awaited<typeof called.promise>);
+      return Response.json({ done: true });
+    },
+  });
+  await using cluster = await startCluster({ jobs: { allowPrivate: ["127.0.0.1"] } });
+  const [one, two] = cluster.nodes;
+  const body = { type: "webhook", streams: ["events"], webhook: { url: receiver.url.href } };
+  await ask(one, "PUT events", { body: "before the subscription" });
+  expect(await statusOf(one, `PUT ${path}`, { body })).toBe(201);
+  expect(await statusOf(two, `PUT ${path}`, { body })).toBe(200);
+  await ask(two, "POST events", { body: "work" });
+  expect(await called.promise).toMatchObject({
+    callback_url: `${two.url}${root}${path}/callback`,
+    streams: [{ acked_offset: offsetText(1) }],
+  });
 });
