@@ -150,8 +150,8 @@ export function configChanges({
   set,
   reset,
 }: Invocation["options"]): Readonly<Record<string, string | null>> {
-  return {
-    ...nameValues(set, "--set"),
-    ...Object.fromEntries(reset.map((config) => [config, null])),
-  };
+  const values = nameValues(set, "--set");
+  const both = reset.find((config) => Object.hasOwn(values, config));
+  if (both !== undefined) throw new WrongUsage(`${both} cannot be both set and reset`);
+  return { ...values, ...Object.fromEntries(reset.map((config) => [config, null])) };
 }

@@ -306,7 +306,7 @@ export const optionTable = withDefaults({
     "Give up the records that only lost nodes or files have, including acknowledged ones",
   ),
   clusterId: text("cluster-id", "ID", "Confirms which cluster is meant, instead of typing it"),
-  plan: flag("plan", "Print the steps, and change nothing"),
+  plan: flag("plan", "Print the steps, and start none of them"),
   ...upgradeOptions,
   watch: flag(
     "watch",

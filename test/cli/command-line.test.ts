@@ -1,6 +1,8 @@
 // What the command line takes, refuses and tells, without any node.
 
 import { describe, expect, test } from "bun:test";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
 import { commands } from "../../src/cli/commands.ts";
 import { parseCommandLine } from "../../src/cli/arguments.ts";
@@ -115,8 +117,11 @@ test("--version prints the package's version alone", async () => {
   expect(await runLine("--version")).toEqual({ code: 0, out: `${manifest.version}\n`, err: "" });
 });
 
+/** Not ./rivulet-data, which the README has made secure. */
+const RIVULET_DATA = join(tmpdir(), `rivulet-never-made-${process.pid}`);
+
 test("a start beyond loopback is refused without --insecure", async () => {
-  const { code, err } = await runLine("start --http 0.0.0.0:0");
+  const { code, err } = await runLine("start --http 0.0.0.0:0", { env: { RIVULET_DATA } });
   expect(err).toContain("the same command with --insecure");
   expect(code).toBe(2);
 });
@@ -173,7 +178,7 @@ for (const [line, words, secret = ""] of [
 ] as const)
   test(`start ${line} is a wrong command line`, async () => {
     const { code, err, out } = await runLine(`start ${line}`, {
-      env: { RIVULET_CLUSTER_SECRET: secret },
+      env: { RIVULET_DATA, RIVULET_CLUSTER_SECRET: secret },
     });
     expect(err).toContain(words);
     expect({ code, out }).toEqual({ code: 2, out: "" });
@@ -208,6 +213,7 @@ test.each([
   ["groups reset g --topic t --to start", "--to must be"],
   ["topics alter t", "Nothing to alter"],
   ["topics alter t --set retention.ms", "NAME=VALUE"],
+  ["topics alter t --set retention.ms=-1 --reset retention.ms", "set and reset"],
 ])("%s is a wrong command line", async (line, words) => {
   const { code, err } = await runLine(`${line} --url 127.0.0.1:2 --url 127.0.0.1:1`);
   expect(err).toContain(words);
