@@ -22,6 +22,7 @@ import {
 } from "../broker/call-fields.ts";
 import { crc32c } from "../bytes/crc32c.ts";
 import { topicNameFault } from "../legal-topic-name.ts";
+import { topicOf } from "../durable-streams/names.ts";
 import { Fault } from "../errors.ts";
 import { limits } from "../limits.ts";
 
@@ -260,6 +261,16 @@ export function decodeManifest(bytes: Uint8Array): Manifest {
 }
 
 const newline = 10;
+
+/** A line for each fork among the streams whose source is not: its topic has only its own appends. */
+export function notesOnForks(streams: readonly SavedStream[]): string[] {
+  const paths = new Set(streams.map(({ path }) => path));
+  return streams.flatMap(({ path, fork }) =>
+    fork === null || paths.has(fork.source)
+      ? []
+      : `${topicOf(path)} is a fork, and a stream only with its source: add --topic ${topicOf(fork.source)}`,
+  );
+}
 
 function lineAt(bytes: Uint8Array, at: number): unknown {
   const line = Buffer.from(bytes.subarray(at, Math.max(at, bytes.indexOf(newline, at))));

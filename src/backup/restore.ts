@@ -24,6 +24,7 @@ import { checkSelection } from "./back-up.ts";
 import type { Cluster } from "./cluster-client.ts";
 import {
   hasOffsets,
+  notesOnForks,
   objectsOf,
   type Manifest,
   type SavedGroup,
@@ -108,7 +109,7 @@ export async function planRestore(
   const taken = all.filter(({ state }) => state === "taken");
   refuseTaken(taken.filter(({ saved }) => isNamed(saved)));
   const topics = all.filter(({ state }) => state !== "taken" && state !== "restored");
-  const wantedIds = new Set(wish.as === null ? wanted.map(({ topicId }) => topicId) : []);
+  const catalogs = streamsIn(manifest, wish.as === null ? wanted : []);
   const isWhole = wish.topics.length === 0;
   const wantedRows = manifest.access.filter(
     (row) => isWhole && (isCredential(row) ? wish.withCredentials : wish.withAccess),
@@ -141,8 +142,7 @@ export async function planRestore(
     wish,
     topics,
     groups: wish.withGroups && wish.as === null ? groupsIn(manifest, topics, { isWhole }) : [],
-    streams: manifest.streams.filter(({ topicId }) => wantedIds.has(topicId)),
-    s2Streams: manifest.s2Streams.filter(({ topicId }) => wantedIds.has(topicId)),
+    ...catalogs,
     rows,
     added: await addRows(cluster, rows, { isDryRun: true }),
     notes: [
@@ -150,9 +150,16 @@ export async function planRestore(
         (note) => isWhole || wanted.some(({ name }) => note.startsWith(`${name} `)),
       ),
       ...topics.flatMap(({ notes }) => notes),
+      ...notesOnForks(catalogs.streams),
       ...cautions.flatMap(([holds, words]) => (holds ? words : [])),
     ],
   };
+}
+
+function streamsIn({ streams, s2Streams }: Manifest, topics: readonly SavedTopic[]) {
+  const ids = new Set(topics.map(({ topicId }) => topicId));
+  const isWanted = ({ topicId }: { readonly topicId: string }) => ids.has(topicId);
+  return { streams: streams.filter(isWanted), s2Streams: s2Streams.filter(isWanted) };
 }
 
 /** Resolves to notes for a person. Throws Fault; a new plan then goes on from there. */

@@ -7,7 +7,7 @@ import { defaultEnvironment } from "../../edge/client/environment.ts";
 import { Archive, damageOf, storeAt } from "../backup/archive.ts";
 import { backUp } from "../backup/back-up.ts";
 import { reachCluster, type Cluster } from "../backup/cluster-client.ts";
-import { summaryOf, type SavedDefinition } from "../backup/manifest.ts";
+import { notesOnForks, summaryOf, type SavedDefinition } from "../backup/manifest.ts";
 import { inLanes, type Patience } from "../backup/tries.ts";
 import { findBackup, numbersIn, prune, verify } from "../backup/upkeep.ts";
 import { Fault } from "../errors.ts";
@@ -81,7 +81,11 @@ async function takeBackup(
   });
   const summary = summaryOf(manifest);
   const lead = "A restore will not start these, but can tell how to make them again:";
-  const notes = [...manifest.notes, ...definitionLines(lead, manifest.definitions ?? [])];
+  const notes = [
+    ...manifest.notes,
+    ...notesOnForks(manifest.streams),
+    ...definitionLines(lead, manifest.definitions ?? []),
+  ];
   const { words, ...added } = meter.end();
   if (notes.join("\n") !== said.join("\n")) for (const note of notes) say(call, note);
   await tell(

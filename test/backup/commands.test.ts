@@ -151,6 +151,25 @@ test("a share group goes on behind what it has done, and streams are streams aga
   ]);
 });
 
+test("a backup or a restore of a fork without its source says what is missing", async () => {
+  using alone = newFolder();
+  using whole = newFolder();
+  await using a = await startSite();
+  await using b = await startSite();
+  const streams = "/compat/durable-streams/v1/stream";
+  await a.send(a.admin, `PUT ${streams}/chat/main`, ["hello"]);
+  await a.send(a.admin, `PUT ${streams}/branch`, undefined, {
+    "stream-forked-from": `${streams}/chat/main`,
+  });
+  const note = "branch is a fork, and a stream only with its source: add --topic chat.main";
+  expect((await a.run(`backup ${alone.path} --topic branch`)).err).toContain(note);
+  expect((await b.run(`restore ${alone.path} --dry-run`)).err.split(note)).toHaveLength(2);
+  expect((await a.run(`backup ${whole.path}`)).err).not.toContain(note);
+  expect((await b.run(`restore ${whole.path} --topic branch`)).err).toContain(note);
+  await ran(b, `restore ${whole.path} --topic branch --topic chat.main`);
+  expect(await (await b.send(b.admin, `GET ${streams}/branch`)).json()).toEqual(["hello"]);
+});
+
 test("a key that may not read everything gets no backup that looks whole", async () => {
   using folder = newFolder();
   await using a = await startSite();
