@@ -4,7 +4,7 @@
 // sees only streams that its owner may read now. Left to others: waking (waker.ts), who may ask (the door).
 
 import { Buffer } from "node:buffer";
-import { ownerOf, type Action } from "../authorize.ts";
+import { anonymous, ownerOf, type Action } from "../authorize.ts";
 import type { TextRecord } from "../broker/folded-log.ts";
 import { Fault } from "../errors.ts";
 import { checkShare } from "../fair-share.ts";
@@ -224,9 +224,15 @@ export class Subscriptions {
 
   #handOver(before: Subscription, { owner, rootUrl }: NewSubscription): TextRecord[] {
     const { security } = this.#parts;
+    const former = callerFor(security, before.owner);
+    // One from before auth was on has no credential that could end.
+    const isShutOut =
+      former.principal === anonymous.principal &&
+      !security.allows(former, "read", { type: "group", name: before.id });
     const isFree =
+      isShutOut ||
       ownerOf(owner) === ownerOf(before.owner) ||
-      security.ended(callerFor(security, before.owner))?.code === "authentication_failed";
+      security.ended(former)?.code === "authentication_failed";
     const after = { ...before, owner, rootUrl };
     const isSame = JSON.stringify(after) === JSON.stringify(before);
     return isFree && !isSame ? [rows.subscription(before.id, after)] : [];

@@ -2,8 +2,9 @@
 
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { operations } from "../../edge/server/compat/durable-streams/api.ts";
+import { offsetText } from "../../src/durable-streams/names.ts";
 import { granted } from "../../src/errors.ts";
-import { removeAcls } from "../../src/security/acls.ts";
+import { addAcls, removeAcls } from "../../src/security/acls.ts";
 import { addApiKey, revokeApiKey } from "../../src/security/api-keys.ts";
 import { theNode } from "../../src/security/principals.ts";
 import { aclOf, startSecureNode } from "../security/secure-node.ts";
@@ -136,4 +137,20 @@ test("a token's subject does not take over the subscription of another", async (
   expect(await statusOf(shop, `PUT ${path}`, { ...as(bob), body })).toBe(200);
   const shown = await ask(shop, `GET ${path}`, as(shop.admin));
   expect(await shown.json()).toMatchObject({ streams: [{ path: "notes" }] });
+});
+
+test("a subscription that was made without a credential is taken on once that is shut out", async () => {
+  await using node = await startSecureNode();
+  const admin = as(node.admin);
+  const open = [aclOf("ANONYMOUS", "all", "topic", "*"), aclOf("ANONYMOUS", "all", "group", "*")];
+  granted(await addAcls(node.security, theNode, open));
+  const path = "__ds/subscriptions/work";
+  const body = { type: "pull-wake", wake_stream: "wakes", pattern: "notes" };
+  const put = async () => (await ask(node, `PUT ${path}`, { ...admin, body })).json();
+  expect(await statusOf(node, `PUT ${path}`, { body })).toBe(201);
+  await ask(node, "PUT notes", { body: "work" });
+  await removeAcls(node.security, theNode, [open[0]]);
+  expect(await put()).toMatchObject({ streams: [] });
+  await removeAcls(node.security, theNode, [open[1]]);
+  expect(await put()).toMatchObject({ streams: [{ path: "notes", acked_offset: offsetText(0) }] });
 });
