@@ -25,6 +25,12 @@ export async function removeAcl(call: Invocation): Promise<number> {
   const count = await change(call, "/v1/acls/remove");
   if (count === 0) throw new Failure("No ACL is exactly like that. See: rivulet acl list");
   call.terminal.say(`Removed ${plural(count, "ACL")}.`);
+  // A slip in one name would leave that right in place.
+  const named = new Set(aclsOf(call).map((acl) => JSON.stringify(acl))).size;
+  if (count < named)
+    call.terminal.say(
+      `No ACL is exactly like ${named - count} of the ${named} that you named. See: rivulet acl list`,
+    );
   return 0;
 }
 

@@ -25,6 +25,10 @@ const ofConsumer = [
 /** How lines become records. Registers the schemas that are named. */
 export async function lineFormatOf(call: Invocation): Promise<LineFormat> {
   const { readAs, partition, keySeparator, schemaFile } = call.options;
+  if (readAs === "json" && keySeparator !== null)
+    throw new WrongUsage(
+      "--key-separator does not go with --format json, whose lines name their keys",
+    );
   const given = propertiesOf(call, ofProducer);
   if (schemaFile !== null) given.set("value.schema.file", schemaFile);
   const schemaIds: Record<string, number> = {};
@@ -44,10 +48,15 @@ export function printFormatOf(call: Invocation): PrintFormat {
   const given = propertiesOf(call, ofConsumer);
   const prints = (what: string): boolean => given.get(`print.${what}`) === "true";
   const separator = unescape(keySeparator ?? given.get("key.separator") ?? "\t");
+  const as = json ? "json" : prints("key") ? "kv" : printAs;
+  const labels = (["timestamp", "partition", "offset"] as const).filter(prints);
+  const separates = as !== "json" && (as === "kv" || labels.length > 0 || prints("schema.ids"));
+  if (keySeparator !== null && !separates)
+    throw new WrongUsage("--key-separator goes with --format kv");
   return {
-    as: json ? "json" : prints("key") ? "kv" : printAs,
+    as,
     keySeparator: separator,
-    labels: (["timestamp", "partition", "offset"] as const).filter(prints),
+    labels,
     ...(prints("schema.ids") && { idSeparator: given.get("schema.id.separator") ?? separator }),
   };
 }

@@ -54,6 +54,7 @@ async function changeAndShow(
 ): Promise<number> {
   const { inherit, forceMode } = call.options;
   if (inherit && body !== null) throw new WrongUsage("--inherit does not go with a new value");
+  if (forceMode && body === null) throw new WrongUsage("--force goes with --to");
   const client = new SchemaClient(call.options);
   const path = settingPath(setting, call.positionals.at(0));
   if (inherit) await client.ask(path, { method: "DELETE", accept: [404] });

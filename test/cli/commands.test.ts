@@ -151,6 +151,18 @@ describe("produce and consume", () => {
     expect(await broker.read(topic)).toHaveLength(1);
   });
 
+  test.each([
+    ["produce t --format json --key-separator :", "--key-separator does not go with --format json"],
+    ["consume t --until-end --key-separator :", "--key-separator goes with --format kv"],
+    [
+      "consume t --until-end --format kv --json --key-separator :",
+      "--key-separator goes with --format kv",
+    ],
+    ["schema mode --force", "--force goes with --to"],
+  ])("refuse an option that would do nothing: %s", async (line, words) => {
+    expect(await run(line)).toMatchObject({ code: 2, err: expect.stringContaining(words) });
+  });
+
   test.each(["a\nb", "a\r"])("say once that %j is no line, and how to copy it", async (value) => {
     const [from, to] = [fresh(), fresh()];
     const records = [{ value: "plain" }, { value }, { value }];

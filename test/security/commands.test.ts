@@ -43,7 +43,8 @@ test("local.key makes the first key; keys and ACLs are added, rotated and revoke
   expect((await run("consume shop.a --from earliest --until-end", shop)).out).toContain("one");
   expect((await run("acl list shop")).out).toMatch(/User:shop +allow +read +topic +shop\.\* +\*/);
   expect((await run("acl remove shop --allow read --topic shop.a")).code).toBe(1);
-  expect((await run("acl remove shop --allow read --topic shop.*")).code).toBe(0);
+  const removed = await run("acl remove shop --allow read --topic shop.* --topic shpo");
+  expect(removed).toMatchObject({ code: 0, err: expect.stringContaining("1 of the 2 that") });
   expect((await run("consume shop.a", shop)).err).toContain("may not read");
 
   const file = join(scratch, "rivulet-token");
