@@ -100,6 +100,28 @@ test("a replacement cannot move an aggregate of a table into a subquery, or out"
   }
 });
 
+const over = (inner: string): string => `(SELECT x + 1 AS k, y FROM (${inner} FROM s))`;
+
+test.each([
+  ["VIEW", "SELECT k, SUM(y) AS n FROM # GROUP BY k"],
+  ["TABLE", "SELECT k, SUM(y) AS n FROM # WINDOW SESSION (1 HOUR) WHERE y > 0 GROUP BY k"],
+  ["STREAM", "SELECT k, y FROM # PARTITION BY k"],
+])("a replacement cannot change what a subquery makes a key of: %s", async (kind, select) => {
+  const made = (inner: string) =>
+    `CREATE OR REPLACE ${kind} out AS ${select.replace("#", over(inner))};`;
+  for (const [key, others] of [
+    ["a", ["b", "a + 1", "EXPLODE(ARRAY[a])"]],
+    ["EXPLODE(ARRAY[a])", ["EXPLODE(ARRAY[b])"]],
+  ] as const) {
+    const sandbox = await after(made(`SELECT ${key} AS x, v AS y`));
+    for (const other of others) {
+      const replacing = sandbox.run(made(`SELECT ${other} AS x, v AS y`));
+      expect(await replacing.catch(String)).toContain("drop it first");
+    }
+    await sandbox.run(made(`SELECT b AS z, v + 1 AS y, ${key} AS x`));
+  }
+});
+
 const viewOf = (list: string): string =>
   `CREATE OR REPLACE VIEW out AS SELECT k, x FROM (SELECT k, ${list} FROM t) WHERE x > 0;`;
 

@@ -6,15 +6,18 @@ import type { Catalogue, PersistentQuery, Source } from "../catalogue.ts";
 import { fail } from "../errors.ts";
 import type { ChangePlan, Planning } from "../plan.ts";
 import { printName } from "../printer.ts";
-import type { CreateAs, CreateSource } from "../syntax.ts";
+import type { CreateAs, CreateSource, Expression } from "../syntax.ts";
+import { nodesOf } from "../walk.ts";
 import { change } from "./change.ts";
 import { describeStep } from "./describe-steps.ts";
 import { selectionOf } from "./result.ts";
 import type { Dialect } from "./select.ts";
 import {
   asStored,
+  distinct,
   inputsOf,
   lastStepsOf,
+  sameExpression,
   scopeOf,
   stepsOf,
   type Environment,
@@ -134,9 +137,23 @@ function stateOf(top: Step): unknown[] {
     if (step.kind !== "join" && step.kind !== "aggregate" && step.kind !== "rekey") return [];
     // A join stores its inputs' rows, and an aggregate of a table must take back exactly what it once added.
     const isBound = step.kind === "join" || step.input.yields === "table";
-    const inputs = isBound ? inputsOf(step).flatMap(stepsOf) : [];
-    return [describeStep(step), step.kind === "rekey" ? [] : step.slots, inputs.map(meaningOf)];
+    return [
+      describeStep(step),
+      step.kind === "rekey" ? [] : step.slots,
+      isBound ? inputsOf(step).flatMap(stepsOf).map(meaningOf) : originsOf(step.by, step.input),
+    ];
   });
+}
+
+/** What the subqueries of a stream compute these expressions from, the outermost first. They may change all else. */
+function originsOf(expressions: readonly Expression[], step: Step): unknown[] {
+  if (step.kind === "read" || step.kind === "join" || step.kind === "aggregate") return [];
+  if (step.kind !== "project") return originsOf(expressions, step.input);
+  const used = distinct(expressions.flatMap(nodesOf).filter(({ kind }) => kind === "column"));
+  const origins = used.flatMap((name) =>
+    step.expressions.filter((_, at) => sameExpression(step.slots[at].expression, name)),
+  );
+  return origins.length === 0 ? [] : [origins, ...originsOf(origins, step.input)];
 }
 
 /** With the names that a subquery gives, by which the steps behind it go. */
