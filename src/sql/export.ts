@@ -3,14 +3,18 @@
 // Promise: columns are declared as they lie in the records, and what the other engine cannot read is refused or said in
 // a comment. Left to others: credentials.
 
+import { parseAvro } from "../registry/avro/parse.ts";
+import { membersOf, type AvroType } from "../registry/avro/schema.ts";
 import type { SchemaSource } from "../registry/format.ts";
 import { link } from "../registry/protobuf/link.ts";
 import type { RecordFormat, Source } from "./catalogue.ts";
 import { fail } from "./errors.ts";
 import { delimiterOf } from "./formats/delimited.ts";
+import { fineTimeShape } from "./formats/fine-times.ts";
 import { isBare } from "./formats/format.ts";
+import { placesAmong } from "./formats/shape.ts";
 import type { Stored } from "./plan/storage.ts";
-import type { Column, SqlType } from "./types.ts";
+import { arrayOf, BIGINT, structOf, typesIn, type Column, type SqlType } from "./types.ts";
 
 export interface ExportOptions {
   readonly to: "flink" | "risingwave";
@@ -18,8 +22,9 @@ export interface ExportOptions {
   readonly kafka: string;
   /** The URL of the schema registry. */
   readonly registry: string;
-  /** The registered schema of its values, where there is one: it tells a Protobuf message's name. */
+  /** The registered schema of its values, where there is one: it tells a Protobuf message's name, and Avro's fields. */
   readonly schema?: SchemaSource | undefined;
+  readonly keySchema?: SchemaSource | undefined;
 }
 
 type Setting = readonly [name: string, value: string];
@@ -45,20 +50,23 @@ const lines = (items: readonly string[]): string =>
 /** In JSON and DELIMITED, times are numbers, which neither engine reads as times. */
 function asWritten(type: SqlType, format: RecordFormat): SqlType {
   if (format.name === "AVRO") return type;
-  if (type.kind === "TIMESTAMP") return { kind: "BIGINT" };
+  if (type.kind === "TIMESTAMP") return BIGINT;
   return type.kind === "DATE" || type.kind === "TIME" ? { kind: "INTEGER" } : type;
 }
 
-function notes({ topic, values, headers }: Stored, { kafka }: ExportOptions): string[] {
-  const isTime = ({ type }: Column) => asWritten(type, topic.valueFormat) !== type;
-  const isText = ["JSON", "DELIMITED"].includes(topic.valueFormat.name);
+const typesOf = (columns: readonly Column[]): SqlType[] => [...typesIn(structOf(columns))];
+
+const hasTimeAsNumber = (columns: readonly Column[], format: RecordFormat): boolean =>
+  ["JSON", "DELIMITED", "KAFKA"].includes(format.name) &&
+  typesOf(columns).some((type) => asWritten(type, format) !== type);
+
+function notes({ topic, keys, values, headers }: Stored, { kafka }: ExportOptions): string[] {
   const names = headers.map(({ name }) => name).join(", ");
   return [
     kafka === "" && "No node has a Kafka port: start one with --kafka, and fill in its address.",
     topic.valueFormat.name === "JSON" &&
       "Write each column as the records spell it, should their case differ.",
-    isText &&
-      values.some(isTime) &&
+    (hasTimeAsNumber(keys, topic.keyFormat) || hasTimeAsNumber(values, topic.valueFormat)) &&
       "Timestamps and times are milliseconds, dates are days since 1970.",
     topic.timestamp !== undefined &&
       `The row time here is the record's timestamp. Rivulet takes it from ${topic.timestamp.column}.`,
@@ -79,9 +87,13 @@ function forFlink(source: Stored, options: ExportOptions): string {
     ? undefined
     : flinkFormat(topic.keyFormat, { columns: source.keys, side: "key", options });
   const isOpaque = readable === undefined && (source.keys.length > 0 || isTable);
+  const [keySide, valueSide] = [
+    flinkColumns(source.keys, topic.keyFormat, options.keySchema),
+    flinkColumns(source.values, topic.valueFormat, options.schema),
+  ];
   const keys = isOpaque
     ? [{ name: "ROWKEY_BYTES", type: { kind: "BYTES" } as const }]
-    : source.keys;
+    : keySide.columns;
   const declared = (columns: readonly Column[], format: RecordFormat) =>
     columns.map(({ name, type }) => `${quote(name, "`")} ${flinkType(type, format)}`);
   const key: Setting[] =
@@ -103,7 +115,7 @@ function forFlink(source: Stored, options: ExportOptions): string {
   ];
   const columns = [
     ...declared(keys, topic.keyFormat),
-    ...declared(source.values, topic.valueFormat),
+    ...declared(valueSide.columns, topic.valueFormat),
     "`ROWTIME` TIMESTAMP_LTZ(3) METADATA FROM 'timestamp' VIRTUAL",
     ...(isTable
       ? [`PRIMARY KEY (${keys.map(({ name }) => quote(name, "`")).join(", ")}) NOT ENFORCED`]
@@ -111,13 +123,57 @@ function forFlink(source: Stored, options: ExportOptions): string {
   ];
   return [
     ...notes(source, options),
-    ...(isOpaque
-      ? [
-          "-- Flink cannot read this key: it is taken as bytes. AS_VALUE(key) copies a key into the value.",
-        ]
-      : []),
+    ...new Set([...(isOpaque ? [opaqueNote] : keySide.notes), ...valueSide.notes]),
     `CREATE TABLE ${quote(source.name, "`")} ${lines(columns)} WITH ${lines(settings.map(([name, value]) => `${text(name)} = ${text(value)}`))};`,
   ].join("\n");
+}
+
+const opaqueNote =
+  "-- Flink cannot read this key: it is taken as bytes. AS_VALUE(key) copies a key into the value.";
+
+/** Of a key or a value, with what Flink cannot read of them. */
+function flinkColumns(
+  given: readonly Column[],
+  format: RecordFormat,
+  latest: SchemaSource | undefined,
+): { columns: readonly Column[]; notes: string[] } {
+  const source = format.schema?.source ?? latest;
+  const schema = source?.type === "AVRO" ? parseAvro(source) : undefined;
+  const said = [
+    schema?.named.values().some(({ kind }) => kind === "enum") &&
+      "-- Flink cannot read Avro's enums: leave out the columns that have one.",
+    typesOf(given).some((type) => type.kind === "DECIMAL" && type.precision > 38) &&
+      "-- A DECIMAL has 38 digits in Flink: a value that does not fit is NULL there.",
+  ];
+  return {
+    columns: format.name === "AVRO" ? avroFields(given, schema?.root) : given,
+    notes: said.filter((note) => typeof note === "string"),
+  };
+}
+
+/** Flink minds their case, and gives NULL for a name that the record lacks. Without a schema: as SQL writes them. */
+function avroFields(columns: readonly Column[], record: AvroType | undefined): Column[] {
+  const fields = record?.kind === "record" ? record.fields : [];
+  const placeOf = placesAmong(fields);
+  return columns.map(({ name, type }) => {
+    const field = fields.at(placeOf(name) ?? fields.length);
+    return { name: field?.name ?? name.replaceAll(".", "_"), type: asInAvro(type, field?.type) };
+  });
+}
+
+function asInAvro(type: SqlType, given: AvroType | undefined): SqlType {
+  const found = given?.kind === "union" ? membersOf(given).at(0)?.type : given;
+  const items = found?.kind === "array" ? found.items : undefined;
+  if (found?.kind === "long" && fineTimeShape(found.properties)) return BIGINT;
+  if (type.kind === "STRUCT") return structOf(avroFields(type.fields, found));
+  if (type.kind === "ARRAY") return arrayOf(asInAvro(type.item, items));
+  if (type.kind !== "MAP") return type;
+  if (found?.kind === "map") return { ...type, value: asInAvro(type.value, found.values) };
+  const entry = [
+    { name: "key", type: type.key },
+    { name: "value", type: type.value },
+  ];
+  return arrayOf(asInAvro(structOf(entry), items));
 }
 
 /** undefined: Flink has none that reads it. Its Protobuf needs compiled classes, and its JSON and Avro a struct. */
@@ -152,7 +208,7 @@ const flinkNames: Readonly<Partial<Record<string, string>>> = {
   TIMESTAMP: "TIMESTAMP(3)",
 };
 
-/** A DECIMAL has at most 38 digits there. In AVRO, a map is a list of entries. */
+/** A DECIMAL has at most 38 digits there. */
 function flinkType(given: SqlType, format: RecordFormat): string {
   const type = asWritten(given, format);
   const of = (part: SqlType) => flinkType(part, format);
@@ -162,9 +218,7 @@ function flinkType(given: SqlType, format: RecordFormat): string {
     case "ARRAY":
       return `ARRAY<${of(type.item)}>`;
     case "MAP":
-      return format.name === "AVRO"
-        ? `ARRAY<ROW<\`key\` STRING, \`value\` ${of(type.value)}>>`
-        : `MAP<STRING, ${of(type.value)}>`;
+      return `MAP<STRING, ${of(type.value)}>`;
     case "STRUCT":
       return `ROW<${type.fields.map((field) => `${quote(field.name, "`")} ${of(field.type)}`).join(", ")}>`;
     default:

@@ -107,3 +107,54 @@ test.each(["flink", "risingwave"] as const)("what the statement for %s lacks is 
   expect(text).toContain("Rivulet takes it from TS.");
   expect(text).toContain("-- Columns that come from headers are left out: TRACE.");
 });
+
+const record = (name: string, fields: Record<string, unknown>) => ({
+  type: "record",
+  name,
+  fields: Object.entries(fields).map(([field, type]) => ({ name: field, type })),
+});
+
+const order = JSON.stringify(
+  record("Order", {
+    lines: ["null", { type: "array", items: record("Line", { sku: "string" }) }],
+    tags: { type: "map", values: "int" },
+    at: { type: "long", logicalType: "timestamp-micros" },
+    state: { type: "enum", name: "State", symbols: ["NEW"] },
+  }),
+);
+
+async function forFlink(columns: string, options: Partial<ExportOptions> = {}): Promise<string> {
+  const own = new Sandbox();
+  await own.registry("/subjects/t-value/versions", { schema: order });
+  await own.run(
+    `CREATE STREAM t ${columns} WITH (KAFKA_TOPIC='t', VALUE_FORMAT='AVRO', KEY_FORMAT='DELIMITED', PARTITIONS=1)`,
+  );
+  const source = own.catalogue.sources.get("T")!;
+  return exportSource(source, { to: "flink", kafka: "", registry: "", ...options });
+}
+
+test.each([
+  ["", undefined],
+  [
+    "(lines ARRAY<STRUCT<sku STRING>>, tags MAP<STRING, INT>, at TIMESTAMP, state STRING)",
+    { type: "AVRO", text: order, references: [] },
+  ],
+] as const)("Flink gets Avro's fields as the schema has them %s", async (columns, schema) => {
+  const text = await forFlink(columns, { schema });
+  expect(text).toContain(
+    "`lines` ARRAY<ROW<`sku` STRING>>,\n  `tags` MAP<STRING, INT>,\n  `at` BIGINT,",
+  );
+  expect(text).toContain("-- Flink cannot read Avro's enums");
+});
+
+test("without a schema, Flink gets the fields that SQL writes", async () => {
+  expect(await forFlink("(`a.b` MAP<STRING, INT>)")).toContain(
+    "`a_b` ARRAY<ROW<`key` STRING, `value` INT>>",
+  );
+});
+
+test("a DECIMAL that is too wide for Flink, and a time in a key, are told of", async () => {
+  const text = await forFlink("(k DATE KEY, d ARRAY<DECIMAL(50, 2)>)");
+  expect(text).toContain("38 digits");
+  expect(text).toContain("dates are days");
+});
