@@ -91,6 +91,21 @@ test("lists and ALL leave out what the caller may not see", async () => {
   expect(await sqlAt(node.url, node.admin).rows("SHOW QUERIES")).toHaveLength(1);
 });
 
+test("who may ask a view does not hear of the topics behind it", async () => {
+  const admin = sqlAt(node.url, node.admin);
+  await admin.rows("CREATE VIEW open AS SELECT * FROM revenue");
+  for (const topic of ["view.open", "sql.vic"]) await node.allow("vic", "all", "topic", topic);
+  const vic = sqlAt(node.url, await node.keyOf("vic"));
+  for (const sql of [
+    "SELECT * FROM open EMIT CHANGES",
+    "EXPLAIN SELECT * FROM open EMIT CHANGES",
+    "CREATE VIEW vic AS SELECT * FROM open",
+  ])
+    expect(await vic.refusal(sql)).toContain("may not describe a topic of OPEN");
+  await vic.rows("DESCRIBE open; EXPLAIN SELECT * FROM open; SELECT * FROM open");
+  await admin.rows("DROP VIEW open");
+});
+
 test("a command's status does not tell of a type that the caller may not see", async () => {
   const line = "GET /compat/ksql/status/type/SECRET/create";
   const answers = await Promise.all([node.admin, eve].map((key) => node.send(key, line)));

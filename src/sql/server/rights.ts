@@ -2,6 +2,7 @@
 // besides, so these checks guard the catalogue, and refuse at once what would fail later.
 //
 //   to name a source, or see it      describe   its topic; of a view, view.NAME
+//   to compute a view again          describe   the topics that it reads
 //   to name a type, or see it        describe   sql.NAME
 //   to ask a view                    read       view.NAME
 //   to change NAME, or its queries   alter      sql.NAME
@@ -10,6 +11,7 @@
 import type { Action } from "../../authorize.ts";
 import { topicOfView } from "../../views/table.ts";
 import type { Catalogue, CatalogueChange, PersistentQuery, Source } from "../catalogue.ts";
+import { planPull } from "../plan/transient.ts";
 import type { Statement } from "../syntax.ts";
 import { aclNameOf } from "./stored-catalogue.ts";
 
@@ -32,19 +34,27 @@ export const showsQuery = (
 ): boolean => [sink, ...reads].every((source) => showsSource(rights, source));
 
 /** Before it is planned: a refusal of the planner may tell a source's columns. */
-export function demandToName(
-  rights: Rights,
-  statement: Statement,
-  { sources, types, queries }: Catalogue,
-): void {
-  if (statement.kind === "explain")
-    return demandToName(rights, statement.statement, { sources, types, queries });
+export function demandToName(rights: Rights, statement: Statement, catalogue: Catalogue): void {
+  const { sources, types, queries } = catalogue;
+  if (statement.kind === "explain") return demandToName(rights, statement.statement, catalogue);
   for (const name of new Set(typeNamesIn(statement)))
     if (types.has(name)) rights.demand("describe", aclNameOf(name));
   const explained = statement.kind === "explainQuery" ? queries.get(statement.id) : undefined;
   const named = [...new Set(namesIn(statement))].flatMap((name) => sources.get(name) ?? []);
   for (const source of explained === undefined ? named : [explained.sink, ...explained.reads])
     rights.demand("describe", topicOf(source), explained?.id ?? (source.topic && source.name));
+  for (const { name, definition } of sourcesFollowedBy(statement, catalogue))
+    for (const { topic } of definition?.reads ?? [])
+      if (topic !== undefined) rights.demand("describe", topic.name, name);
+}
+
+/** Those of a query over topics. Its plan and its refusals tell what the views among them read. */
+function sourcesFollowedBy(statement: Statement, catalogue: Catalogue): Source[] {
+  if (!("query" in statement)) return [];
+  if (statement.kind === "select" && planPull(statement.query, catalogue) !== null) return [];
+  return [...new Set(namesIn(statement.query))].flatMap(
+    (name) => catalogue.sources.get(name) ?? [],
+  );
 }
 
 export function demandToChange(
