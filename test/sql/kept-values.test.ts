@@ -1,11 +1,15 @@
 // A value comes out of a query as it went in, or the statement is refused.
 
 import { expect, test } from "bun:test";
+import { changed, emptyCatalogue } from "../../src/sql/catalogue.ts";
 import { createFormat } from "../../src/sql/formats/format.ts";
 import { builtIn } from "../../src/sql/functions/catalogue.ts";
 import { defineFunction } from "../../src/sql/functions/define.ts";
+import { parseStatements } from "../../src/sql/parser.ts";
+import type { ChangePlan } from "../../src/sql/plan.ts";
 import { persistentGraph } from "../../src/sql/run.ts";
 import { Sandbox } from "../../src/sql/sandbox.ts";
+import { excerptFor } from "../../src/sql/server/excerpt.ts";
 import {
   arrayOf,
   BIGINT,
@@ -310,6 +314,21 @@ test("replacing a view names the queries that go on with its former SELECT", asy
   ]);
   await sandbox.run("INSERT INTO s VALUES (0, 0, 1), (0, 0, 10);");
   expect(await outOf(sandbox)).toEqual(["[10]"]);
+});
+
+test("so does a Worker, which has only outlines of those queries", async () => {
+  const sandbox = await after(`${sumsAbove(5)} CREATE VIEW next AS SELECT * FROM sums;`);
+  const isNamed = async (sql: string): Promise<boolean> => {
+    const worker = await after("");
+    const { entries } = excerptFor(parseStatements(sql), sandbox.catalogue);
+    worker.catalogue = changed(emptyCatalogue, entries);
+    const [plan] = await worker.run(sql);
+    await sandbox.run(sql);
+    return (plan as ChangePlan).message.includes("CVAS_NEXT");
+  };
+  const named = [];
+  for (const floor of [5, 0, 0]) named.push(await isNamed(sumsAbove(floor)));
+  expect(named).toEqual([false, true, true]);
 });
 
 test("a query with a long chain of || starts from its stored text", async () => {

@@ -120,10 +120,12 @@ export function inheritance(
 }
 
 /** The end of the answer to a view's replacement, or nothing. Its readers compute it themselves, as it was when they were planned. */
-export function outdatedReadersNote({ name, definition }: Source, { queries }: Catalogue): string {
+export function outdatedReadersNote({ name, definition }: Source, catalogue: Catalogue): string {
+  // A query's outline (server/excerpt.ts) leaves out a definition that is the catalogue's.
+  const former = catalogue.sources.get(name)?.definition;
   const isOutdated = (read: Source): boolean =>
-    read.name === name && read.definition?.select !== definition?.select;
-  const ids = [...queries.values()]
+    read.name === name && (read.definition ?? former)?.select !== definition?.select;
+  const ids = [...catalogue.queries.values()]
     .filter(({ reads }) => reads.some(isOutdated))
     .map(({ id }) => id);
   return ids.length === 0

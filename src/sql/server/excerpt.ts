@@ -40,7 +40,11 @@ export function excerptFor(given: readonly ParsedStatement[], catalogue: Catalog
   for (const [name, one] of catalogue.sources)
     entries.push({ of: "sources", name, value: whole.has(one) ? one : sourceOutline(one) });
   for (const [name, one] of catalogue.queries)
-    entries.push({ of: "queries", name, value: whole.has(one) ? one : queryOutline(one) });
+    entries.push({
+      of: "queries",
+      name,
+      value: whole.has(one) ? one : queryOutline(one, catalogue),
+    });
   return { statements, entries };
 }
 
@@ -67,6 +71,13 @@ function typesOf(statement: Statement): string[] {
 const sourceOutline = ({ name, kind, topic, view }: Source): Source =>
   ({ name, kind, topic: topic && { name: topic.name }, view: view && { indexes: [] } }) as never;
 
-/** Enough to see what falls with a source. */
-const queryOutline = ({ id, role, sink, reads }: PersistentQuery): PersistentQuery =>
-  ({ id, role, sink: { name: sink.name }, reads: reads.map(({ name }) => ({ name })) }) as never;
+/** Enough to see what falls with a source, and whether it reads a view by an earlier SELECT. */
+function queryOutline(query: PersistentQuery, { sources }: Catalogue): PersistentQuery {
+  const { id, role, sink } = query;
+  const reads = query.reads.map(({ name, definition }) =>
+    definition?.select === sources.get(name)?.definition?.select
+      ? { name }
+      : { name, definition: { select: "" } },
+  );
+  return { id, role, sink: { name: sink.name }, reads } as never;
+}
