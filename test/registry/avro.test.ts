@@ -50,10 +50,10 @@ test("a wrong default is refused under normalize alone", () => {
 const currency = (...symbols: string[]) => ({ type: "enum", name: "T", symbols });
 const price = (scale: number) =>
   avroRecord("T", { n: ["null", { type: "bytes", logicalType: "decimal", precision: 9, scale }] });
+const validate = (root: unknown, ...references: unknown[]) =>
+  avro.validate!(parse(root, ...references), { normalize: false });
 const validateBoth = (one: unknown, other: unknown, root: unknown = ["A", "B"]) =>
-  avro.validate!(parse(root, avroRecord("A", { t: one }), avroRecord("B", { t: other })), {
-    normalize: false,
-  });
+  validate(root, avroRecord("A", { t: one }), avroRecord("B", { t: other }));
 
 test.each([
   [currency("EUR", "USD"), currency("CHF", "EUR", "USD")],
@@ -69,6 +69,17 @@ test.each([
   expect(() => validateBoth(one, one, ["A", other])).toThrow("Cannot redefine T");
   validateBoth(one, other, ["A"]);
   validateBoth(one, { ...one, doc: "A copy" });
+});
+
+test("a name that is taken from a reference must not stand for two types, though only one is reached", () => {
+  const [own, other] = [currency("EUR", "USD"), currency("CHF", "EUR", "USD")];
+  const user = avroRecord("B", { t: "T" });
+  const holder = avroRecord("C", { t: other });
+  expect(() => validate(["T"], own, holder)).toThrow("Cannot redefine T");
+  expect(() => validate(["B"], own, holder, user)).toThrow("Cannot redefine T");
+  expect(() => validate(["B"], own, user, other)).toThrow("Cannot redefine T");
+  validate(["T", "B", "C"], own, avroRecord("C", { t: own }), user);
+  validate(avroRecord("R", { a: other, b: "T" }), own);
 });
 
 test("a tag is added to a field, and the model stays as it is", () => {

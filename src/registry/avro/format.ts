@@ -38,10 +38,10 @@ export const avro: Format<AvroSchema> = {
   tagged,
 };
 
-/** References may each hold a copy of a type. The resolved text has only the first, so the data of all must be alike. */
-function checkCopies({ root }: AvroSchema): void {
+/** References may each hold a copy of a type. The resolved text has only the first, and a client may take any, so the data of all must be alike. */
+function checkCopies({ root, candidates }: AvroSchema): void {
   const layouts = new Map<string, unknown>();
-  const types = new Set([root]);
+  const types = new Set([root, ...candidates]);
   for (const type of types) {
     for (const part of partsOf(type)) types.add(part);
     if (!("name" in type)) continue;

@@ -35,6 +35,10 @@ interface Scope {
   readonly named: Map<string, NamedType>;
   /** Names that the text at hand has defined. Two references may each hold the same type. */
   readonly own: Set<string>;
+  /** Of all texts, with every copy. */
+  readonly defined: NamedType[];
+  /** Names that a text has taken from another. */
+  readonly borrowed: Set<string>;
   readonly namespace: string;
   readonly depth: number;
 }
@@ -45,11 +49,14 @@ export function parseAvro({
   references,
 }: Pick<SchemaSource, "text" | "references">): AvroSchema {
   const named = new Map<string, NamedType>();
-  const top = { named, namespace: "", depth: 0 };
+  const defined: NamedType[] = [];
+  const borrowed = new Set<string>();
+  const top = { named, defined, borrowed, namespace: "", depth: 0 };
   for (const reference of references) parseType(jsonOf(reference.text), { ...top, own: new Set() });
   const own = new Set<string>();
   const root = parseType(jsonOf(text), { ...top, own });
-  return { root, named, imported: new Set([...named.keys()].filter((name) => !own.has(name))) };
+  const imported = new Set([...named.keys()].filter((name) => !own.has(name)));
+  return { root, named, imported, candidates: defined.filter(({ name }) => borrowed.has(name)) };
 }
 
 /** Throws InvalidSchema for a name that the specification forbids, such as `a-b`. Other registries have stored those. */
@@ -100,11 +107,15 @@ function parseType(json: unknown, outer: Scope): AvroType {
   }
 }
 
-function lookUp(name: string, properties: Properties, { named, namespace }: Scope): AvroType {
+function lookUp(name: string, properties: Properties, scope: Scope): AvroType {
+  const { named, own, borrowed, namespace } = scope;
   const kind = primitives.find((one) => one === name);
   if (kind !== undefined) return { kind, properties };
   const found = named.get(fullName(name, namespace)) ?? named.get(name);
-  if (found !== undefined) return found;
+  if (found !== undefined) {
+    if (!own.has(found.name)) borrowed.add(found.name);
+    return found;
+  }
   const advice =
     name === "object"
       ? 'a JSON Schema needs "schemaType": "JSON"'
@@ -184,11 +195,12 @@ function headOf(json: Properties, scope: Scope) {
   };
 }
 
-function define(type: NamedType, { named, own }: Scope): NamedType {
+function define(type: NamedType, { named, own, defined }: Scope): NamedType {
   if (own.has(type.name) || primitives.some((one) => one === type.name))
     fail(`Cannot redefine ${type.name}`);
   own.add(type.name);
   named.set(type.name, type);
+  defined.push(type);
   return type;
 }
 

@@ -73,6 +73,8 @@ export interface AvroSchema {
   readonly named: ReadonlyMap<string, NamedType>;
   /** Full names of those that its references define. */
   readonly imported: ReadonlySet<string>;
+  /** Every copy of each type that a text names without defining it. Parsers differ in which one that means. */
+  readonly candidates: readonly NamedType[];
 }
 
 /** By which a union tells its branches apart. */
