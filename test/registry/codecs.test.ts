@@ -188,6 +188,24 @@ describe("Protobuf", () => {
     );
   });
 
+  test.each([
+    ["int32 a = 1; int64 b = 2;", "0a0210051005"],
+    ["string a = 1;", "08020801"],
+    ["A a = 1; int32 b = 2;", "08021001"],
+    ["repeated fixed32 a = 1; int32 b = 2;", "0880011001"],
+    ["map<int32, int32> a = 1;", "0a0412020807"],
+    ["map<int32, A> a = 1;", "0a040a020807"],
+    ["map<int32, A> a = 1;", "0a021000"],
+  ])("in { %s }, %s is of another wire type, and is not read as values", (fields, hex) => {
+    const codec = proto(`syntax = "proto3"; message A { ${fields} }`);
+    expect(() => codec.decode(Uint8Array.fromHex(`00${hex}`))).toThrow("A.a in another wire type");
+  });
+
+  test("a list of numbers is read packed or not, and an unknown field is left out", () => {
+    const codec = proto(`syntax = "proto3"; message A { repeated int32 a = 1; }`);
+    expect(codec.decode(Uint8Array.fromHex("000a02010208031001"))).toBe('{"a":[1,2,3]}');
+  });
+
   test("a long name for each byte is refused before it becomes text", () => {
     const codec = proto(
       `syntax = "proto3"; message A { repeated E e = 1; } enum E { ${"x".repeat(990)} = 0; }`,

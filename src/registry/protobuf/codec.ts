@@ -20,7 +20,7 @@ import {
   type Registry,
 } from "@bufbuild/protobuf";
 import { nestedTypes } from "@bufbuild/protobuf/reflect";
-import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { AnySchema, hasCustomJsonRepresentation, isWrapperDesc } from "@bufbuild/protobuf/wkt";
 import { scaled } from "../../bytes/decimal.ts";
 import { parseIsoTime } from "../../iso-time.ts";
@@ -35,6 +35,7 @@ import {
 import { isJsonObject, isRawNumber, shown } from "../exact-json.ts";
 import type { SchemaSource } from "../format.ts";
 import { protobuf } from "./format.ts";
+import { messagesIn } from "./wire.ts";
 
 /** Many digits, or an exponent. */
 const mayRound = /[\d.]{16}|\de\+?\d+\s*[,\]}]/i;
@@ -256,30 +257,9 @@ function weigh(message: DescMessage, bytes: Uint8Array, weight: Weight): void {
     const packed = weight.types.getMessage(typeUrl.slice(typeUrl.lastIndexOf("/") + 1));
     if (packed !== undefined) weigh(packed, value, weight);
   }
-  for (const [number, inner] of nestedIn(bytes)) {
-    const field =
-      message.fields.find((one) => one.number === number) ??
-      weight.types.getExtensionFor(message, number);
-    if (field?.message === undefined) continue;
-    const values =
-      field.fieldKind === "map"
-        ? [...nestedIn(inner)].filter(([at]) => at === 2).map(([, value]) => value)
-        : [inner];
-    for (const value of values.length > 0 ? values : [new Uint8Array()])
-      weigh(field.message, value, weight);
-  }
+  for (const inner of messagesIn(bytes, message, weight.types))
+    weigh(inner.message, inner.bytes, weight);
   weight.depth -= 1;
-}
-
-/** The fields that may hold a message, by number. */
-function* nestedIn(bytes: Uint8Array): Generator<[number, Uint8Array]> {
-  for (const reader = new BinaryReader(bytes); reader.pos < reader.len;) {
-    const [number, type] = reader.tag();
-    if (type === WireType.EndGroup) return;
-    if (type === WireType.LengthDelimited) yield [number, reader.bytes()];
-    else if (type === WireType.StartGroup) yield [number, reader.skip(type, number)];
-    else reader.skip(type, number);
-  }
 }
 
 /** The library's errors name a field but no path: each member is tried by itself. null: none fails alone. */
