@@ -277,6 +277,30 @@ test.each<[object, unknown, unknown]>([
   [{ uniqueItems: true }, [{ valueOf: 1 }, { valueOf: 2 }], [{ toString: 1 }, { toString: 1 }]],
   [{ const: { constructor: [0] } }, { constructor: [0] }, { constructor: { 0: 0 } }],
   [{ enum: [{ a: [null], b: 1 }] }, { b: 1, a: [null] }, { valueOf: 1, b: 1 }],
+  [{ required: ["a", ""] }, { a: 1, "": 1 }, { a: 1 }],
+  [{ dependencies: { a: [""] } }, { a: 1, "": 1 }, { a: 1 }],
+  [{ items: { type: "string" }, uniqueItems: true }, ["__proto__"], ["__proto__", "__proto__"]],
+  [
+    {
+      $schema: "https://json-schema.org/draft/2020-12/schema",
+      prefixItems: [{}, {}],
+      items: { type: "string" },
+      uniqueItems: true,
+    },
+    [1, 2, "1"],
+    [1, 1],
+  ],
+  [
+    {
+      $schema: "http://json-schema.org/draft-04/schema#",
+      example: { id: "1", example: { id: "1", n: 1 } },
+      properties: {
+        example: { type: "object", example: { id: "1", n: 2 }, examples: { a: { id: "1" } } },
+      },
+    },
+    { example: {} },
+    { example: 1 },
+  ],
   [{ multipleOf: 0.01 }, 1234567890.11, 0.005],
   [{ multipleOf: 10_000_000 }, -20_000_000, 1],
   [{ $ref: "common/list.json" }, [1], [""]],

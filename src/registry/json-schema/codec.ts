@@ -21,6 +21,7 @@ import { isMultiple } from "./compare-values.ts";
 import { draftOf, subschemasOf, type Draft } from "./documents.ts";
 import { resolveDynamicReferences } from "./dynamic-references.ts";
 import { mendEvaluated, mendShortLists } from "./evaluated.ts";
+import { sortedText } from "./text.ts";
 
 /** Both bound memory. job-watch.ts is late on Deno, whose Workers run on for seconds after they were ended. */
 const errorsMax = 100_000;
@@ -37,7 +38,7 @@ const options: Options = {
     regExp: Object.assign(matcherOf, { code: "RegExp" }),
     process(code, compiled) {
       checkId(compiled!.schema);
-      return withErrorsBounded(code);
+      return withErrorsBounded(withEmptyNamesMissed(code));
     },
   },
 };
@@ -72,7 +73,17 @@ const multipleOf: FuncKeywordDefinition = {
   validate: (step: number, value: number) => Number.isFinite(value) && isMultiple(value, step),
 };
 
-/** For `const`, `enum` and `uniqueItems`. ajv's own takes members named `constructor`, `toString` or `valueOf` for methods. */
+/** ajv's own overlooks "__proto__", and those of the `prefixItems` that are of another type than the `items`. */
+const uniqueItems: FuncKeywordDefinition = {
+  keyword: "uniqueItems",
+  type: "array",
+  errors: false,
+  error: { message: "must NOT have duplicate items" },
+  validate: (isAsked: boolean, items: unknown[]) =>
+    !isAsked || new Set(items.map(sortedText)).size === items.length,
+};
+
+/** For `const` and `enum`. ajv's own takes members named `constructor`, `toString` or `valueOf` for methods. */
 function isEqual(one: unknown, other: unknown): boolean {
   if (Array.isArray(one) && Array.isArray(other))
     return one.length === other.length && one.every((item, at) => isEqual(item, other[at]));
@@ -117,6 +128,7 @@ function compile({ text, references }: SchemaSource): ValidateFunction {
   const ajv = new validators[draft](options);
   addFormats(ajv, { keywords: false });
   ajv.removeKeyword("multipleOf").addKeyword(multipleOf);
+  ajv.removeKeyword("uniqueItems").addKeyword(uniqueItems);
   // Its code finds a function by this key. Deno imports the whole of a CommonJS module as its default.
   ajv.scope.value("func", { key: Reflect.get(equal, "default") ?? equal, ref: isEqual });
   // ajv refuses what later drafts only ignore.
@@ -172,6 +184,7 @@ function adapt(json: unknown, draft: Draft): void {
   // Such an id only repeats the subschema's place, and is often copied along with it.
   for (const id of ["$id", "id"])
     if (typeof json[id] === "string" && json[id].startsWith("#/")) delete json[id];
+  if (draft === 4) [json.example, json.examples].forEach(removeIds);
   // Without a further keyword, ajv follows the `$ref` while it still looks for the id, without end.
   if (typeof json.$id === "string" && typeof json.$ref === "string") json.$comment ??= "";
   for (const [flag, bound] of [
@@ -181,6 +194,13 @@ function adapt(json: unknown, draft: Draft): void {
     if (draft !== 4 && typeof json[flag] === "boolean")
       json[flag] = json[flag] ? json[bound] : undefined;
   adapt(subschemasOf(json), draft);
+}
+
+/** ajv would take an `id` in an example for that of a schema, and refuse two that are the same. */
+function removeIds(example: unknown): void {
+  if (!isJsonObject(example)) return;
+  if (typeof example.id === "string") delete example.id;
+  Object.values(example).forEach(removeIds);
 }
 
 /** ajv's code holds the whole path of each keyword. */
@@ -207,6 +227,11 @@ function withErrorsBounded(code: string): string {
     "errors = vErrors.length;",
     `$&if (errors > ${errorsMax}) throw new Error('too many branches fail');`,
   );
+}
+
+/** ajv takes the name of a missing property for the verdict, and "" is false. Within a string, these quotes are escaped. */
+function withEmptyNamesMissed(code: string): string {
+  return code.replaceAll(/(\(missing\d+ = "")\)/g, "$1, true)");
 }
 
 /** Bun's engine answers "no match" when it gives up, which `not` would take for a pass. It then also misses the text's end. */
