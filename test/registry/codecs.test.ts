@@ -201,6 +201,12 @@ describe("Protobuf", () => {
     expect(() => codec.decode(Uint8Array.fromHex(`00${hex}`))).toThrow("A.a in another wire type");
   });
 
+  test("the end of a group that did not begin is no field, and does not end the checks", () => {
+    const codec = proto("message A { optional int32 a = 1; optional group G = 16 {} }");
+    expect(codec.decode(Uint8Array.fromHex("00830184010807"))).toBe('{"a":7,"g":{}}');
+    expect(() => codec.decode(Uint8Array.fromHex("000c07"))).toThrow("wire type");
+  });
+
   test("a list of numbers is read packed or not, and an unknown field is left out", () => {
     const codec = proto(`syntax = "proto3"; message A { repeated int32 a = 1; }`);
     expect(codec.decode(Uint8Array.fromHex("000a02010208031001"))).toBe('{"a":[1,2,3]}');

@@ -39,14 +39,22 @@ export function* messagesIn(
   const fields = fieldsByNumber.get(parent)!;
   for (const reader = new BinaryReader(bytes); reader.pos < reader.len;) {
     const [number, type] = reader.tag();
-    if (type === WireType.EndGroup) return;
-    const inner = type === WireType.LengthDelimited ? reader.bytes() : reader.skip(type, number);
+    const inner = contentOf(reader, number, type);
     const field = fields.get(number) ?? types.getExtensionFor(parent, number);
     if (field === undefined) continue;
     if (!fits(field, type)) refuse(field);
     const values = field.fieldKind === "map" ? valuesOf(field, inner) : [inner];
     if (field.message) for (const value of values) yield { message: field.message, bytes: value };
   }
+}
+
+/** Without its length, or the tag that ends a group. Throws for such a tag by itself. */
+function contentOf(reader: BinaryReader, number: number, type: WireType): Uint8Array {
+  if (type === WireType.LengthDelimited) return reader.bytes();
+  const bytes = reader.skip(type, number);
+  if (type !== WireType.StartGroup) return bytes;
+  const tagBits = 32 - Math.clz32(number) + 3;
+  return bytes.subarray(0, -Math.ceil(tagBits / 7));
 }
 
 function fits(field: Field, type: WireType): boolean {
