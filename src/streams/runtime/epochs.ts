@@ -174,7 +174,8 @@ export class Epochs {
     const { world } = this.#options;
     const now = world.monotonic();
     let { count, marks, last } = before;
-    while (count < countMax && marks < countMax && this.#bytes < epochBytesMax) {
+    // Marks have no bound: they go first, and busy shards send them faster than small epochs are committed.
+    while (count < countMax && this.#bytes < epochBytesMax) {
       const partition = this.inputs.peek();
       if (partition === null) break;
       const record = partition.head!;

@@ -1,6 +1,7 @@
 // The search for a record whose result is refused, among the marks that shards send anew at each start.
 
 import { expect, test } from "bun:test";
+import { namesOf } from "../../../src/app-names.ts";
 import { app } from "../../../src/streams/index.ts";
 import { readAll, Rig, until } from "./rig.ts";
 
@@ -40,3 +41,24 @@ test("an app with shards and windows gets past the records whose results are ref
   ]);
   expect((await copies()).toSorted((a, b) => a - b)).toEqual(wanted);
 }, 60_000);
+
+test("the search takes no commit for each mark, for busy shards would send them faster", async () => {
+  await using rig = await Rig.start();
+  await rig.client.admin.ensureTopic("copy", { configs: { "max.message.bytes": "20000" } });
+  const tooLarge = crypto.getRandomValues(new Uint8Array(30_000)).toBase64();
+  await rig.broker.send("in", { key: "a", value: 1 });
+  const bank = app("bank");
+  const input = bank.stream("in");
+  input.mapValues(() => tooLarge).to("copy");
+  input.repartition().groupByKey().window({ size: 100, grace: 0 }).count().to("out");
+  const [between] = bank.graph.repartitions.map(namesOf("bank").repartition);
+  await rig.client.admin.ensureTopic(between, { partitions: 2 });
+  const marks = Array.from({ length: 50 }, (_, time) => ({
+    value: null,
+    headers: { "rivulet.mark": JSON.stringify({ shard: 1, time, isIdle: false }) },
+  }));
+  await rig.client.send(between, marks, { partition: 0 });
+  const { reports } = rig.run({ graph: bank.graph, shards: 2, onError: "skip" });
+  await until("the record to be left out", () => reports.some(({ failed }) => failed > 0));
+  expect(reports.find(({ failed }) => failed > 0)).toMatchObject({ epochs: 1, records: 51 });
+});
