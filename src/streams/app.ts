@@ -21,7 +21,7 @@ export function app(name: string): App {
 
 let taker: ((app: App, options: RunOptions) => void) | null = null;
 
-/** @internal For who loads a deployed app: the next `run()` only calls back. null: apps run as usual again. */
+/** @internal For who loads a deployed app: from now on `run()` only calls back. null: apps run as usual again. */
 export function takeNextRun(take: typeof taker): void {
   taker = take;
 }
@@ -79,9 +79,6 @@ export class App {
   async run(options: RunOptions = {}): Promise<void> {
     if (taker === null) return await (await import("./runtime/run-app.ts")).runApp(this, options);
     taker(this, options);
-    taker = () => {
-      throw new TypeError("Cannot run a second app: a deployed file runs one");
-    };
     await new Promise(() => undefined);
   }
 

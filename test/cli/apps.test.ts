@@ -39,6 +39,25 @@ test("apps deploy says where a file does not build", async () => {
   expect(err).toContain("part.ts:2:7: Expected identifier");
 });
 
+test("apps deploy refuses a file that runs two apps", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "rivulet-apps-"));
+  using _ = { [Symbol.dispose]: () => rmSync(folder, { recursive: true }) };
+  writeFileSync(
+    join(folder, "both.ts"),
+    `import { app } from "rivulet/streams";
+    const apps = [app("shop"), app("bank")];
+    for (const one of apps) one.stream("a").to("b");
+    await Promise.all(apps.map((one) => one.run()));`,
+  );
+  using node = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: () => Response.json({ name: "shop", tasks: [] }),
+  });
+  const { err } = await runLine(`apps deploy ${join(folder, "both.ts")} --url ${node.url.origin}`);
+  expect(err).toContain("runs both shop and bank");
+});
+
 test("apps status shows the stack of what the app has thrown, and not that of our fault", async () => {
   const stack = "    at of (app.mjs:4:2)\n    at #step (/r/dist/node/task-worker.js:14:11322)";
   const thrown = Object.assign(new TypeError("no country"), { stack });

@@ -64,9 +64,19 @@ export async function loadApp(
   writeFileSync(path, gunzipSync(Buffer.from(code, "base64"), { maxOutputLength: moduleBytesMax }));
   Object.assign(globalThis, { [Symbol.for(oursName)]: ours });
   const { promise, resolve, reject } = Promise.withResolvers<LoadedApp>();
-  takeNextRun((app, { shards, onError, changes, time, idle, from }) =>
-    resolve({ app, settings: { shards, onError, changes, time, idle, from } }),
-  );
+  let first: App | undefined;
+  takeNextRun((app, { shards, onError, changes, time, idle, from }) => {
+    if (first !== undefined) {
+      const detail = `The file runs both ${first.name} and ${app.name}: deploy each from a file of its own`;
+      const fault = new Fault("invalid_request", detail);
+      reject(fault);
+      // One that comes when the first is at work must be heard of too.
+      throw fault;
+    }
+    first = app;
+    // A turn later, so that the refusal of a second one comes first.
+    world.defer(() => resolve({ app, settings: { shards, onError, changes, time, idle, from } }));
+  });
   const giveUp = (): void =>
     reject(
       new Fault("invalid_request", "The file does not run an app: end it with `await app.run()`"),
