@@ -10,7 +10,7 @@ import type { Store } from "../../dataflow/store/store.ts";
 import { Topology, type Epoch, type TopologyOptions } from "../../dataflow/topology.ts";
 import { Fault, messageOf } from "../../errors.ts";
 import type { EpochEnd, Positions } from "./changelog-format.ts";
-import { aheadMsMax, Inputs, type InputsOptions } from "./inputs.ts";
+import { Inputs, timeMaxOf, type InputsOptions } from "./inputs.ts";
 import { registryOf } from "./registry-calls.ts";
 import type { AppSettings } from "./run-options.ts";
 import { ShardMarks, type Heard, type Mark } from "./stream-time.ts";
@@ -95,7 +95,7 @@ export class Epochs {
     this.#topology = new Topology(graph, store, {
       changes,
       time: rule,
-      timeMax: rule === "given" ? () => world.now() + aheadMsMax : undefined,
+      timeMax: rule === "given" ? () => timeMaxOf(world) : undefined,
       repartitionTopic,
       check: (one) => this.#check(one),
     });
@@ -223,7 +223,7 @@ export class Epochs {
 
   /** Time passes again as it did in what has failed. Else, if that was the cause, record after record would be blamed for it. */
   #catchUp(clockTimes: readonly number[]): void {
-    const timeMax = this.#options.world.now() + aheadMsMax;
+    const timeMax = timeMaxOf(this.#options.world);
     const credible = clockTimes.map((time) => (time <= timeMax ? time : -Infinity));
     byTime(() => this.#topology.catchUp(credible));
   }

@@ -61,12 +61,12 @@ export class Search {
     this.#found !== null && this.#found.place === placeOf(record) ? this.#found.error : undefined;
 
   /** The epoch is to be run again. Throws Fault `record_failed` when no record is at fault. */
-  failed({ count, last }: Gathered, error: unknown): void {
+  failed({ count, last }: Gathered, reached: Reached, error: unknown): void {
     if (last === undefined || (count === 1 && this.knownFailure(last) !== undefined))
       throw recordFault(undefined, error);
     // In a larger epoch marks may have followed it, and moved time.
     if (this.countMax === 1) this.#found = { place: placeOf(last), error };
-    [this.#suspects, this.countMax] = [count, Math.ceil(count / 2)];
+    [this.#suspects, this.countMax, this.failedAt] = [count, Math.ceil(count / 2), reached];
   }
 
   committed(count: number): void {

@@ -49,7 +49,7 @@ interface Rise {
 /** For a partition out of reach: longer than a failover or a late page, which must not cost a join its rows. */
 const awaitMsMax = 30_000;
 /** A time further ahead of the clock is a mistake, and would close every window. */
-export const aheadMsMax = 3_600_000;
+export const timeMaxOf = (world: World): number => world.now() + 3_600_000;
 
 export class Inputs {
   readonly #options: InputsOptions;
@@ -208,7 +208,7 @@ export class Inputs {
         isOwn: (partition) => isGlobal || partition % shards === shard,
         prepare: async (records) => {
           for (const source of sources) await source.prepare?.(records, registry);
-          const timeMax = this.#options.world.now() + aheadMsMax;
+          const timeMax = timeMaxOf(this.#options.world);
           for (const record of records) {
             // By its timestamp a mark would wait for a whole backlog of the sources.
             const time = sources.length === 0 && isMark(record) ? 0 : this.#timeOf(record);

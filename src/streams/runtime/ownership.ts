@@ -182,8 +182,7 @@ export class Ownership {
   async #end(gathered: Gathered): Promise<void> {
     const { search } = this.#parts;
     const refused = (error: unknown): EpochRefused => {
-      search.failed(gathered, error);
-      search.failedAt = this.#epochs.reached;
+      search.failed(gathered, this.#epochs.reached, error);
       return new EpochRefused();
     };
     let commit: Commit;
