@@ -46,10 +46,8 @@ export interface Reached {
 }
 
 export interface Gathered {
-  /** How many records were taken, without marks. */
+  /** How many records were taken. */
   readonly count: number;
-  /** Each start of a task sends new ones, so among records they would hide the one that is searched for. */
-  readonly marks: number;
   readonly last: InputRecord | undefined;
   /** The next record has failed, and nothing may follow this epoch. */
   readonly stop: Fault | undefined;
@@ -106,6 +104,7 @@ export class Epochs {
       timedTopics,
       timeOf: (record) => this.#topology.timeOf(record),
       positions: start.inputs,
+      suspectsEnd: options.failedAt?.positions,
       from(topic) {
         if (start.awaited?.includes(topic)) return "earliest";
         return typeof from === "string" ? from : from(topic);
@@ -139,7 +138,7 @@ export class Epochs {
     if (this.inputs.peek() === null)
       await this.inputs.changed(this.#topology.needsWallClock ? 100 : 250, stopping);
     const until = world.monotonic() + gatherMsMax;
-    let gathered = this.#drain({ count: 0, marks: 0, last: undefined, stop: undefined }, countMax);
+    let gathered = this.#drain({ count: 0, last: undefined, stop: undefined }, countMax);
     const mayGrow = (): boolean =>
       gathered.stop === undefined && world.monotonic() < until && !stopping.aborted;
     while (this.inputs.isHeldUp && mayGrow()) {
@@ -150,7 +149,7 @@ export class Epochs {
     if (this.#lastInputAt === null || this.#marks?.isAnyBusy) this.#lastInputAt = world.monotonic();
     if (this.inputs.partitions.every(({ head }) => head === undefined))
       this.#advance(world.monotonic());
-    if (this.#failedAt !== undefined && this.inputs.haveReached(this.#failedAt.positions)) {
+    if (this.#failedAt !== undefined && !this.inputs.hasSuspects) {
       this.#catchUp(this.#failedAt.clockTimes);
       this.#failedAt = undefined;
     }
@@ -173,8 +172,7 @@ export class Epochs {
   #drain(before: Gathered, countMax: number): Gathered {
     const { world } = this.#options;
     const now = world.monotonic();
-    let { count, marks, last } = before;
-    // Marks have no bound: they go first, and busy shards send them faster than small epochs are committed.
+    let { count, last } = before;
     while (count < countMax && this.#bytes < epochBytesMax) {
       const partition = this.inputs.peek();
       if (partition === null) break;
@@ -182,17 +180,16 @@ export class Epochs {
       const isMark = this.#marks?.hear(record) === true;
       // Also for a mark: the queues may never be empty, and all shards wait for the time of this one.
       this.#advance(now);
-      if (isMark) marks += 1;
-      else {
+      if (!isMark) {
         const stop = this.#process(record);
-        if (stop !== undefined) return { count, marks, last, stop };
-        [count, last] = [count + 1, record];
+        if (stop !== undefined) return { count, last, stop };
       }
       partition.take(now);
       if (!this.#marks?.isBetweenShards(record)) this.#lastInputAt = null;
+      [count, last] = [count + 1, record];
       if (world.monotonic() - now >= drainMsMax) break;
     }
-    return { count, marks, last, stop: undefined };
+    return { count, last, stop: undefined };
   }
 
   #process(record: InputRecord): Fault | undefined {

@@ -1,7 +1,8 @@
 // What becomes of a record that cannot be processed, and how it is found when only its whole epoch fails.
 //
 // An encoder behind a net change throws at the epoch's end, and the log refuses a commit as a whole. Then the epoch is run
-// again in halves, until one record is left. That costs a restart of the task for each halving.
+// again in halves, until one record is left. That costs a restart of the task for each halving. Its records
+// then go before all that has come since (inputs.ts): a busy input would else use up the halves, and the search never end.
 
 import { RivuletError } from "../../../edge/client/client.ts";
 import type { InputRecord, OutputRecord } from "../../dataflow/ports.ts";
@@ -64,8 +65,7 @@ export class Search {
   failed({ count, last }: Gathered, reached: Reached, error: unknown): void {
     if (last === undefined || (count === 1 && this.knownFailure(last) !== undefined))
       throw recordFault(undefined, error);
-    // In a larger epoch marks may have followed it, and moved time.
-    if (this.countMax === 1) this.#found = { place: placeOf(last), error };
+    if (count === 1) this.#found = { place: placeOf(last), error };
     [this.#suspects, this.countMax, this.failedAt] = [count, Math.ceil(count / 2), reached];
   }
 

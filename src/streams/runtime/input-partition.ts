@@ -24,6 +24,8 @@ const isUntimedTombstone = ({ rank, time }: TimedRecord): boolean => time < 0 &&
 interface Start {
   readonly offset: number;
   readonly time: number;
+  readonly isGlobal: boolean;
+  readonly suspectsEnd: number;
   readonly readsAgain: boolean;
 }
 
@@ -55,6 +57,8 @@ export class InputPartition {
   queuedBytes = 0;
   /** The first record that was not taken. */
   head: TimedRecord | undefined;
+  readonly #isGlobal: boolean;
+  readonly #suspectsEnd: number;
   #queue: readonly TimedRecord[] = [];
   #taken = 0;
 
@@ -64,6 +68,8 @@ export class InputPartition {
     this.readOffset = at.readsAgain ? -1 : at.offset;
     this.againEnd = at.readsAgain ? at.offset : -1;
     this.time = at.time;
+    this.#isGlobal = at.isGlobal;
+    this.#suspectsEnd = at.suspectsEnd;
     group.partitions.push(this);
     group.changed();
   }
@@ -78,8 +84,15 @@ export class InputPartition {
     return Math.max(0, this.endOffset - Math.max(0, this.readOffset));
   }
 
-  /** Its head comes before the other's: it is read again, or has the lower time. Both have one. */
+  /** Records of an epoch that failed are yet to be taken. */
+  get hasSuspects(): boolean {
+    return this.position < this.#suspectsEnd;
+  }
+
+  /** Its head comes before the other's: it is a suspect, of a global table, read again, or has the lower time. Both have one. */
   precedes(other: InputPartition): boolean {
+    if (this.hasSuspects !== other.hasSuspects) return this.hasSuspects;
+    if (this.#isGlobal !== other.#isGlobal) return this.#isGlobal;
     if (other.head!.offset < other.againEnd) return false;
     return this.head!.offset < this.againEnd || this.head!.rank < other.head!.rank;
   }
@@ -131,7 +144,7 @@ export class InputPartition {
 
 /** What a group has to say about the next record. */
 interface Heads {
-  /** What is read again, else the lowest time; null: all queues are empty. */
+  /** By precedes(); null: all queues are empty. */
   readonly first: InputPartition | null;
   /** The lowest among the empty queues in reach. */
   readonly endSeenTick: number;

@@ -54,6 +54,9 @@ export interface TopicChoice {
   /** Where it begins without a position. */
   readonly from: "earliest" | "latest";
   readonly position: TopicPosition | undefined;
+  readonly isGlobal?: boolean;
+  /** By partition: the offset behind an epoch that failed. */
+  readonly suspectsEnds?: readonly number[] | undefined;
   /** It begins at the log's start though it has a position. */
   readonly readsAgain: boolean;
   /** Its reader stops at the first `endOffset` of each partition. */
@@ -172,12 +175,14 @@ export class InputTopic {
   }
 
   #grow(count: number): void {
-    const { position, readsAgain, isOwn } = this.#choice;
+    const { position, isGlobal = false, suspectsEnds, readsAgain, isOwn } = this.#choice;
     for (; this.#partitionCount < count; this.#partitionCount++) {
       const partition = this.#partitionCount;
       const at = {
         offset: position?.offsets[partition] ?? -1,
         time: position?.times[partition] ?? -1,
+        isGlobal,
+        suspectsEnd: suspectsEnds?.[partition] ?? -1,
         readsAgain,
       };
       if (!isOwn(partition)) continue;

@@ -31,6 +31,8 @@ export interface InputsOptions {
   readonly positions: Positions;
   /** Topics whose state was not kept: what lies before their positions is read again, before any other input. */
   readonly readAgain?: readonly string[] | undefined;
+  /** Behind an epoch that failed: its records go before all others, also those of global tables. */
+  readonly suspectsEnd?: Positions | undefined;
   /** Where a source without a position begins. */
   readonly from: (topic: string) => "earliest" | "latest";
   /** "end": the reader stops where the partitions end at their first answers. */
@@ -54,7 +56,6 @@ export const timeMaxOf = (world: World): number => world.now() + 3_600_000;
 export class Inputs {
   readonly #options: InputsOptions;
   readonly #topics: readonly InputTopic[];
-  readonly #globals = new Set<InputTopic>();
   readonly #timed: readonly InputTopic[];
   readonly #bell: Bell;
   readonly #tick: () => number;
@@ -90,10 +91,8 @@ export class Inputs {
     );
   }
 
-  haveReached(positions: Positions): boolean {
-    return this.#topics.every(({ name, partitions }) =>
-      partitions.every((one) => one.position >= (positions[name]?.offsets?.[one.partition] ?? -1)),
-    );
+  get hasSuspects(): boolean {
+    return this.partitions.some((one) => one.hasSuspects);
   }
 
   get partitions(): InputPartition[] {
@@ -186,9 +185,7 @@ export class Inputs {
     for (const topic of this.#topics)
       for (const group of topic.groups) {
         const one = group.heads.first;
-        if (one === null) continue;
-        if (this.#globals.has(topic)) return one;
-        if (first === null || one.precedes(first)) first = one;
+        if (one !== null && (first === null || one.precedes(first))) first = one;
       }
     return first;
   }
@@ -198,11 +195,13 @@ export class Inputs {
     const sources = graph.sources.filter(({ topic }) => topic === name);
     const isGlobal = sources.some(({ global }) => global);
     const registry = registryOf(client, signal);
-    const topic = new InputTopic(
+    return new InputTopic(
       {
         name,
         from: sources.length === 0 || isGlobal ? "earliest" : from(name),
         position: Object.hasOwn(positions, name) ? positions[name] : undefined,
+        isGlobal,
+        suspectsEnds: this.#options.suspectsEnd?.[name]?.offsets,
         readsAgain: this.#options.readAgain?.includes(name) === true,
         needsFirstEnds: this.#options.until === "end",
         isOwn: (partition) => isGlobal || partition % shards === shard,
@@ -220,8 +219,6 @@ export class Inputs {
       },
       around,
     );
-    if (isGlobal) this.#globals.add(topic);
-    return topic;
   }
 
   #timeOf(record: InputRecord): number | null {

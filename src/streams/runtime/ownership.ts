@@ -89,8 +89,7 @@ export class Ownership {
         const gathered = await this.#epochs.gather(search.countMax, signal);
         await this.#end(gathered);
         file.writeIfDue();
-        if (gathered.count + gathered.marks > 0 || !inputs.isHeldUp)
-          this.#task.warn("commit", null);
+        if (gathered.count > 0 || !inputs.isHeldUp) this.#task.warn("commit", null);
         if (gathered.stop !== undefined) {
           // Else an app that fails in its first epoch has no group, and no lag that anybody hears of.
           await progress.tellLast(inputs.positions);
@@ -191,8 +190,7 @@ export class Ownership {
     } catch (error) {
       throw isOurs(error) ? error : refused(error);
     }
-    const taken = gathered.count + gathered.marks;
-    const isEmpty = taken + commit.rows.length + commit.outputs.length === 0;
+    const isEmpty = gathered.count + commit.rows.length + commit.outputs.length === 0;
     // Behind a jump the commit is refused, and so lost epochs are run again though no input comes.
     if (isEmpty && !(await this.#changelog.hasJumped(this.#task.signal))) return;
     await this.#commit(commit, []).catch((error: unknown) => {
@@ -200,7 +198,7 @@ export class Ownership {
     });
     search.committed(gathered.count);
     this.#counts.epochs += 1;
-    this.#counts.records += taken;
+    this.#counts.records += gathered.count;
     this.#counts.failed += this.#failedInEpoch;
     this.#failedInEpoch = 0;
     this.#report();

@@ -1,16 +1,16 @@
-// The search for a record whose result is refused, among the marks that shards send anew at each start.
+// The search for a record whose result is refused, among the marks that shards send anew at each start, and other new input.
 
 import { expect, test } from "bun:test";
-import { namesOf } from "../../../src/app-names.ts";
 import { app } from "../../../src/streams/index.ts";
-import { readAll, Rig, until } from "./rig.ts";
+import { readAll, Rig, until, type Network } from "./rig.ts";
+
+const tooLarge = crypto.getRandomValues(new Uint8Array(30_000)).toBase64();
 
 test("an app with shards and windows gets past the records whose results are refused", async () => {
   await using rig = await Rig.start();
   await rig.client.admin.ensureTopic("in", { partitions: 3 });
   await rig.client.admin.ensureTopic("copy", { configs: { "max.message.bytes": "20000" } });
   const refused = new Set([7, 8, 150, 333, 590]);
-  const tooLarge = crypto.getRandomValues(new Uint8Array(30_000)).toBase64();
   const bank = app("bank");
   const spread = bank
     .stream<string, number>("in")
@@ -42,23 +42,30 @@ test("an app with shards and windows gets past the records whose results are ref
   expect((await copies()).toSorted((a, b) => a - b)).toEqual(wanted);
 }, 60_000);
 
-test("the search takes no commit for each mark, for busy shards would send them faster", async () => {
+const mark = { "rivulet.mark": JSON.stringify({ shard: 1, time: 0, isIdle: false }) };
+
+test.each([
+  ["marks", "bank-repartition-spread", { value: null, headers: mark }],
+  ["rows of a global table", "rates", { key: "a", value: 1 }],
+  ["records of an earlier time", "history", { value: 1, timestamp: Date.now() - 60_000 }],
+])("the record is found though %s keep coming", async (_, topic, record) => {
   await using rig = await Rig.start();
   await rig.client.admin.ensureTopic("copy", { configs: { "max.message.bytes": "20000" } });
-  const tooLarge = crypto.getRandomValues(new Uint8Array(30_000)).toBase64();
+  await rig.client.admin.ensureTopic(topic, { partitions: 2 });
   await rig.broker.send("in", { key: "a", value: 1 });
   const bank = app("bank");
   const input = bank.stream("in");
   input.mapValues(() => tooLarge).to("copy");
-  input.repartition().groupByKey().window({ size: 100, grace: 0 }).count().to("out");
-  const [between] = bank.graph.repartitions.map(namesOf("bank").repartition);
-  await rig.client.admin.ensureTopic(between, { partitions: 2 });
-  const marks = Array.from({ length: 50 }, (_, time) => ({
-    value: null,
-    headers: { "rivulet.mark": JSON.stringify({ shard: 1, time, isIdle: false }) },
-  }));
-  await rig.client.send(between, marks, { partition: 0 });
-  const { reports } = rig.run({ graph: bank.graph, shards: 2, onError: "skip" });
+  input.repartition({ name: "spread" }).groupByKey().window({ size: 100, grace: 0 }).count();
+  bank.globalTable("rates");
+  bank.stream("history");
+  let commits = 0;
+  const network: Network = async (step, send) => {
+    if (step === "commit" && ++commits < 30)
+      await rig.client.send(topic, [record, record], { partition: 0 });
+    return await send();
+  };
+  const { reports } = rig.run({ graph: bank.graph, shards: 2, onError: "skip", network });
   await until("the record to be left out", () => reports.some(({ failed }) => failed > 0));
-  expect(reports.find(({ failed }) => failed > 0)).toMatchObject({ epochs: 1, records: 51 });
+  expect(commits).toBeLessThan(30);
 });

@@ -123,7 +123,7 @@ test("a shard that gets only marks hands time on while more of them wait", async
     onFailure: () => null,
   });
   await epochs.open();
-  for (let taken = 0; taken < 2;) taken += (await epochs.gather(1, reading.signal)).marks;
+  for (let taken = 0; taken < 2;) taken += (await epochs.gather(1, reading.signal)).count;
   const [[told], waiting] = [epochs.end().outputs, epochs.inputs.peek()!.head!];
   expect(told.headers![0][1]).toContain('"reached":5000');
   // The group's lag goes by a mark's timestamp; its turn among the inputs does not.
