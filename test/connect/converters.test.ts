@@ -349,3 +349,16 @@ test("a date beyond the calendar is the record's fault", async () => {
   const texts = await converter("StringConverter");
   expect(() => texts.encode("t", dateSchema, 2 ** 31 - 1)).toThrow(DataError);
 });
+
+test.each([
+  { logicalType: "decimal", scale: 2, precision: 9, "connect.parameters": { unit: "EUR" } },
+  { logicalType: "decimal", scale: 2, precision: 9, "connect.name": "shop.Price" },
+  { "connect.name": decimalSchema(2).name, "connect.parameters": { scale: "2" } },
+])("Avro's bytes with %j are read as that decimal", async (properties) => {
+  const fields = [{ name: "price", type: { type: "bytes", ...properties } }];
+  const text = JSON.stringify({ type: "record", name: "Item", fields });
+  const context = { registry: async () => Response.json({ schema: text }) };
+  const avro = await converterOf("value", { "value.converter": "AvroConverter" }, context);
+  const read = await avro.decode("prices", new Uint8Array([0, 0, 0, 0, 1, 8, 65, 81, 73, 61]));
+  expect(read.value).toEqual({ price: "10958462.05" });
+});

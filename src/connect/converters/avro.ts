@@ -59,6 +59,8 @@ const latin1: Writer = (value) => {
   return JSON.stringify(Buffer.from(value).toString("latin1"));
 };
 
+const fromLatin1 = (json: unknown) => new Uint8Array(Buffer.from(json as string, "latin1"));
+
 const writing = { defaults: false, decimals: "NUMERIC", entries: "objects" } as const;
 const writerOf = writersOf({ ...writing, own: (one) => (isRawBytes(one) ? latin1 : undefined) });
 
@@ -74,10 +76,10 @@ const defaultWriterOf = writersOf({
 const reading: ReaderDialect = {
   defaults: false,
   own(schema) {
-    if (schema.name === unionName) return unionReader(schema);
+    if (schema.name === unionName && schema.fields) return unionReader(schema);
     if (schema.keys?.type === "string") return mapReader(schema);
-    if (isRawBytes(schema)) return (json) => new Uint8Array(Buffer.from(json as string, "latin1"));
-    return undefined;
+    if (schema.type !== "bytes") return undefined;
+    return isRawBytes(schema) ? fromLatin1 : decimalReader(schema);
   },
 };
 const textReaderOf = textReadersOf(reading);
@@ -219,7 +221,12 @@ function newSchemaOf(type: AvroType, made: Map<AvroType, Schema>): Schema {
     const part = /^connect\.(name|version|doc|parameters)$/.exec(name)?.[1];
     return part === undefined ? [] : [[part, value] as const];
   });
-  return { ...bareSchemaOf(type, made), ...Object.fromEntries(own) };
+  const bare = bareSchemaOf(type, made);
+  const schema: Schema = { ...bare, ...Object.fromEntries(own) };
+  if (bare.name !== logical.decimal) return schema;
+  // The codec reads it by Avro's own scale, whatever stands beside that.
+  const parameters = { ...schema.parameters, scale: String(scaleOf(bare)) };
+  return { ...schema, name: bare.name, parameters };
 }
 
 function bareSchemaOf(
@@ -263,6 +270,12 @@ function unionReader({ fields = [] }: Schema): Reader {
     if (name === undefined) throw wrong("of a branch of its union", json);
     return { [name]: readers.get(name)!(value) };
   };
+}
+
+/** One that only `connect.name` calls a decimal comes as its bytes, which are no base64. */
+function decimalReader(schema: Schema): Reader {
+  const read = readerOf(schema, { defaults: false });
+  return (json) => read(typeof json === "string" ? fromLatin1(json).toBase64() : json);
 }
 
 /** Keys that are strings may come in a list of entries too. */
