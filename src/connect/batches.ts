@@ -1,6 +1,7 @@
 // Records of a source in batches that fit one commit.
 
 import { Buffer } from "node:buffer";
+import { valueDepthMax } from "../registry/codec.ts";
 import { oncePerSchema, type ConnectRecord } from "./data.ts";
 import type { SourceBatch } from "./plugin.ts";
 
@@ -35,12 +36,12 @@ export function batchEnd(records: readonly ConnectRecord[], start: number): numb
   return end;
 }
 
-/** About the bytes of a value as JSON. */
-export function weightOf(value: unknown): number {
+/** About the bytes of a value as JSON. What lies deeper than a converter takes does not count. */
+export function weightOf(value: unknown, depth = 0): number {
   if (typeof value === "string" || value instanceof Uint8Array) return Buffer.byteLength(value) + 2;
-  if (typeof value !== "object" || value === null) return 8;
+  if (typeof value !== "object" || value === null || depth > valueDepthMax) return 8;
   return Object.entries(value).reduce(
-    (sum, [name, member]) => sum + Buffer.byteLength(name) + 4 + weightOf(member),
+    (sum, [name, member]) => sum + Buffer.byteLength(name) + 4 + weightOf(member, depth + 1),
     2,
   );
 }

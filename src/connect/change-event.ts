@@ -42,13 +42,16 @@ export function unavailableIn(record: ConnectRecord): (name: string, value: unkn
 }
 
 /** The placeholder as a text, as a map's entry, as an array's one item, or as its bytes, also in an array of numbers. */
-function isPlaceholder(value: unknown): boolean {
+function isPlaceholder(given: unknown): boolean {
+  let value = given;
+  // A record may be deeper than Deno's stack.
+  while (Array.isArray(value) && value.length === 1) value = value[0];
   if (isStruct(value)) return value[unavailableValue] === unavailableValue;
   if (!Array.isArray(value) && !(value instanceof Uint8Array)) return value === unavailableValue;
-  if (value.length === 1) return isPlaceholder(value[0]);
+  const items: ArrayLike<unknown> = value;
   return (
-    value.length === unavailableBytes.length &&
-    unavailableBytes.every((byte, at) => byte === value[at])
+    items.length === unavailableBytes.length &&
+    unavailableBytes.every((byte, at) => byte === items[at])
   );
 }
 

@@ -2,6 +2,7 @@
 //
 // Source: Kafka's class Values, and Java's Double.toString().
 
+import { valueDepthMax } from "../../registry/codec.ts";
 import { DataError, dateSchema, int64, isStruct, logical, memberOf, timeSchema } from "../data.ts";
 import { decimalSchema, timestampSchema, type Schema, type SchemaType } from "../data.ts";
 import type { Typed } from "./wire.ts";
@@ -37,7 +38,9 @@ export function instantOf(schema: Schema | undefined, value: unknown): number | 
 }
 
 /** A string as it is; bytes in base64; times as in ISO 8601; arrays, maps and structs as JSON. Throws DataError. */
-export function valueText(schema: Schema | undefined, value: unknown): string {
+export function valueText(schema: Schema | undefined, value: unknown, depth = 0): string {
+  if (depth > valueDepthMax)
+    throw new DataError(`A value that is nested deeper than ${valueDepthMax} has no text`);
   const ms = instantOf(schema, value);
   if (ms !== null) {
     const text: string | null = new Date(ms).toJSON();
@@ -45,6 +48,7 @@ export function valueText(schema: Schema | undefined, value: unknown): string {
     return ms >= 0 && ms < dayMs ? text.slice(11) : ms % dayMs === 0 ? text.slice(0, -14) : text;
   }
   if (value instanceof Uint8Array) return value.toBase64();
+  const inner = (own: Schema | undefined, part: unknown) => partText(own, part, depth + 1);
   if (Array.isArray(value)) return `[${value.map((item) => inner(schema?.items, item)).join()}]`;
   if (schema?.fields !== undefined && isStruct(value)) {
     const members = schema.fields.map(
@@ -63,10 +67,10 @@ export function valueText(schema: Schema | undefined, value: unknown): string {
   return isFloat ? floatText(value, type) : String(value);
 }
 
-function inner(schema: Schema | undefined, value: unknown): string {
+function partText(schema: Schema | undefined, value: unknown, depth: number): string {
   if (value === null || value === undefined) return "null";
   const isText = typeof value === "string" && schema?.name !== logical.decimal;
-  const text = valueText(schema, value);
+  const text = valueText(schema, value, depth);
   return isText || value instanceof Uint8Array ? JSON.stringify(text) : text;
 }
 
