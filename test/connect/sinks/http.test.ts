@@ -367,3 +367,11 @@ test.each([
   const read = await readSource(httpSource, { url: server.url, topic: "t" }, { count: 1 });
   expect(read.records).toEqual([{ topic: "t", value: "Müller" }]);
 });
+
+test.each([414, 431])("a key that is too long for the URL is its fault, by %d", async (code) => {
+  await using service = serve(() => status(code));
+  const write = (key: string) =>
+    writeSink(httpSink, { "http.api.url": `${service.url}/\${key}` }, [{ ...records[0], key }]);
+  expect(await failureOf(write("k".repeat(3_000)))).toStartWith("DataError");
+  expect(await failureOf(write("k"))).toStartWith("Error");
+});

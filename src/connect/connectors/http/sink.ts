@@ -74,6 +74,8 @@ interface Call {
 
 /** The service says that these are wrong, not that it or the settings are. */
 const refusals = new Set([400, 409, 413, 422]);
+/** Of a URL or a head that is too long, which is the settings' fault unless the record has added more than so much. */
+const [lengthRefusals, longKeyChars] = [new Set([414, 431]), 1_000];
 
 class HttpWriter implements SinkWriter {
   /** Else a task that slept would send the rest of its page over its successor's newer records. */
@@ -143,7 +145,9 @@ class HttpWriter implements SinkWriter {
       statusSuffices: (status) => isOk({ status }),
     });
     if (isOk(answer) || (onNull === "delete" && [404, 410].includes(answer.status))) return;
-    if (refusals.has(answer.status)) throw new DataError(toldBy(new URL(url), answer));
+    const isLong = url.length - config["http.api.url"].length > longKeyChars;
+    if (refusals.has(answer.status) || (isLong && lengthRefusals.has(answer.status)))
+      throw new DataError(toldBy(new URL(url), answer));
     throw new Error(
       `${toldBy(new URL(url), answer)}. See to http.api.url, request.method and auth.type`,
     );
