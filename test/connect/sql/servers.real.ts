@@ -386,6 +386,43 @@ function uniqueTest(target: Target): void {
     expect(await target.query("SELECT id, n FROM mails")).toEqual([{ id: 1, n: 1 }]);
   });
 
+  test.if(target.kind === "postgres")("bytes are not read as a type's inner form", async () => {
+    await target.query("CREATE TABLE inner_forms (n INTEGER, j JSONB, u UUID, t TEXT)");
+    const write = (value: object) =>
+      writeSink(sqlSink, { ...target.connection, "offsets.table": "" }, [
+        { topic: "inner_forms", value },
+      ]);
+    const bytes = new TextEncoder().encode("1234");
+    for (const value of [{ n: bytes }, { n: bytes.slice(1) }, { j: bytes }, { u: bytes }])
+      expect(await failureOf(write(value))).toMatch(/^DataError.*would misread/);
+    await write({ u: new Uint8Array(16), t: bytes });
+    expect(await target.query("SELECT t FROM inner_forms")).toEqual([{ t: "1234" }]);
+  });
+
+  test.if(target.kind === "postgres")("a value's bad syntax is the record's fault", async () => {
+    await target.query("CREATE TABLE syntaxes (v TSVECTOR, q TSQUERY, p JSONPATH)");
+    const settings = { ...target.connection, "offsets.table": "" };
+    for (const value of [{ v: "at 10:x" }, { q: "a b" }, { p: "$.." }])
+      expect(
+        await failureOf(writeSink(sqlSink, settings, [{ topic: "syntaxes", value }])),
+      ).toStartWith("DataError");
+  });
+
+  test("a key of which no table can be made is the record's fault", async () => {
+    const settings = { ...target.connection, "auto.create": "true", "pk.mode": "record_key" };
+    const key = Object.fromEntries(Array.from({ length: 33 }, (_, at) => [`k${at}`, at]));
+    const records = [{ topic: "many_parts", key, value: {} }];
+    expect(await failureOf(writeSink(sqlSink, settings, records))).toStartWith("DataError");
+  });
+
+  test("a decimal's scale may be above its precision", async () => {
+    const valueSchema = structSchema(undefined, [["v", decimalSchema(5, 2)]]);
+    await writeSink(sqlSink, { ...target.connection, "auto.create": "true" }, [
+      { topic: "tiny", valueSchema, value: { v: "0.00012" } },
+    ]);
+    expect(await target.query("SELECT v FROM tiny")).toEqual([{ v: "0.00012" }]);
+  });
+
   test.if(target.kind === "mysql")(
     "an upsert does not move a key that follows the clock",
     async () => {

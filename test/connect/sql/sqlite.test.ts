@@ -277,3 +277,11 @@ test("heavy rows are cut between two times, so that a new task repeats none", as
     [3, 4, 5],
   ]);
 });
+
+test("a field that SQLite cannot add as a column is the record's fault", async () => {
+  const settings = { "connection.url": `file:${path}`, "schema.evolution": "basic" };
+  const write = (value: object) =>
+    writeSink(sqlSink, { ...settings, "offsets.table": "" }, [{ topic: "aliased", value }]);
+  await write({ id: 1 });
+  expect(await failureOf(write({ id: 2, OID: 7 }))).toStartWith("DataError: No column OID");
+});

@@ -19,6 +19,8 @@ export interface Column {
   readonly takesList?: boolean;
   /** Of JSON: PostgreSQL would take the empty array {} for an object, and MySQL true for 1. */
   readonly isJson?: boolean;
+  /** It takes no bytes, or only so many. PostgreSQL reads them as its type's inner form: "1234" as the integer 825373492. */
+  readonly bytesTaken?: "none" | number | undefined;
   /** Behind the placeholder of plain numbers, which PostgreSQL's money would read by lc_monetary: 1.50 as 150 in German. */
   readonly numberCast?: string | undefined;
   /** Of BIT(n): the database takes so many digits, or bytes; the highest first. */
@@ -63,6 +65,8 @@ export interface Dialect {
   readonly columnsMax: number;
   /** Names that every table has, and no column may. */
   readonly systemColumns?: readonly string[];
+  /** Names, in lower case, that only a new table's columns may have. */
+  readonly unaddableColumns?: readonly string[];
   /** Its names have no signs beyond U+FFFF: MySQL makes a ? of one. */
   readonly hasNarrowNames?: boolean;
   /** One ALTER adds all columns, so that a row that gets too long with them leaves none behind. */

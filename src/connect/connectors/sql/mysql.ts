@@ -50,8 +50,7 @@ function dialectOf({ timeoutMs }: Server, keyCollation = "utf8mb4_bin"): Dialect
       string: `VARCHAR(255) CHARACTER SET utf8mb4 COLLATE ${keyCollation}`,
       bytes: "VARBINARY(255)",
     },
-    decimalType: (precision, scale) =>
-      `DECIMAL(${Math.min((precision ?? 65) - Math.min(scale ?? 0, 0), 65)}, ${Math.max(0, Math.min(scale ?? 30, 30))})`,
+    decimalType,
     hasArrays: false,
     lacksZones: true,
     roundsFractions: true,
@@ -61,6 +60,13 @@ function dialectOf({ timeoutMs }: Server, keyCollation = "utf8mb4_bin"): Dialect
     asText: (expression) => `CAST(${expression} AS CHAR)`,
     ago: (seconds) => `NOW() - INTERVAL ${seconds} SECOND`,
   };
+}
+
+/** PostgreSQL's scale may be negative, or above the precision. */
+function decimalType(precision: number | null, scale: number | null): string {
+  const behind = Math.max(0, Math.min(scale ?? 30, 30));
+  const digits = (precision ?? 65) - Math.min(scale ?? 0, 0);
+  return `DECIMAL(${Math.max(behind, Math.min(digits, 65))}, ${behind})`;
 }
 
 /** MySQL updates whichever row any unique index finds, so a record would vanish into the row of another key. A statement cannot
@@ -90,7 +96,7 @@ const types: Readonly<Record<number, Reading>> = {
   13: readings.int16,
   245: readings.string,
 };
-const [longType, bitType, jsonType, decimalType] = [8, 16, 245, 246];
+const [longType, bitType, jsonType, newDecimalType] = [8, 16, 245, 246];
 const [binarySet, unsignedFlag] = [63, 32];
 
 /** A row's faults that have no SQLSTATE of 22 or 23. */
@@ -101,6 +107,7 @@ const rowErrors = new Set(
     "a trigger's SIGNAL, a CHECK, no partition": [1644, 3819, 1526],
     "another SRID, no vector": [3643, 6136],
     "too much for an index on an expression": [3751, 3905, 3908],
+    "as a new table's key: too many parts, too long together, of JSON": [1070, 1071, 3152],
     "as columns: two of one name, too long together, a name that is not allowed": [
       1060, 1118, 1166,
     ],
@@ -226,7 +233,7 @@ function readingOf({
   const isUnsigned = (Number(flags) & unsignedFlag) !== 0;
   // Its length counts the sign and the point.
   const precision = columnLength - (isUnsigned ? 0 : 1) - Math.sign(decimals);
-  if (columnType === decimalType) return decimalReading(decimals, precision);
+  if (columnType === newDecimalType) return decimalReading(decimals, precision);
   if (columnType === longType && isUnsigned) return decimalReading(0, 20);
   return types[columnType] ?? (characterSet === binarySet ? readings.bytes : readings.string);
 }

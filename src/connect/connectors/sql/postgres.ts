@@ -8,6 +8,7 @@ import {
   inTime,
   onConflictOfPostgres,
   type Cell,
+  type Column,
   type Database,
   type Dialect,
   type Server,
@@ -64,7 +65,11 @@ const types: Readonly<Record<number, Reading>> = {
   1114: readings.timestamp,
   1184: readings.timestamp,
 };
-const [bitOid, numericOid] = [1560, 1700];
+const [bitOid, numericOid, uuidOid] = [1560, 1700, 2950];
+/** bytea, and those whose inner form is their text: char, name, text, json, xml, bpchar and varchar */
+const byteOids = new Set([17, 18, 19, 25, 114, 142, 1042, 1043]);
+/** From here on types are enums, or an extension's such as PostGIS, which takes WKB. */
+const firstOwnOid = 16_384;
 /** interval and timetz, and the arrays of timestamp, date, time, timestamptz, interval and timetz */
 const timeOids = new Set([1186, 1266, 1115, 1182, 1183, 1185, 1187, 1270]);
 /** The arrays of bool, int2, int4, text, char, varchar, int8, float4, float8 and uuid. Bytes and decimals may come as base64. */
@@ -138,6 +143,7 @@ function databaseOf(
             holdsTimes: timeOids.has(field.dataTypeID),
             takesList: listOids.has(field.dataTypeID),
             isJson: jsonOids.has(field.dataTypeID),
+            bytesTaken: bytesTakenBy(field.dataTypeID),
             numberCast: numberCasts[field.dataTypeID],
             bits: field.dataTypeID === bitOid ? field.dataTypeModifier : undefined,
             ...readingOf(field),
@@ -151,6 +157,11 @@ function databaseOf(
   };
 }
 
+function bytesTakenBy(oid: number): Column["bytesTaken"] {
+  if (oid === uuidOid) return 16;
+  return byteOids.has(oid) || oid >= firstOwnOid ? undefined : "none";
+}
+
 /** A numeric without a declared scale is a text. */
 function readingOf({ dataTypeID, dataTypeModifier }: FieldDef): Reading {
   if (dataTypeID !== numericOid || dataTypeModifier < 4)
@@ -159,10 +170,12 @@ function readingOf({ dataTypeID, dataTypeModifier }: FieldDef): Reading {
 }
 
 /** SQLSTATE 21: two keys of an upsert are one row, which halving cures; 22: a value; 23: a constraint; 54000: too large for an
- *  index; P0001: a trigger's RAISE. */
+ *  index; 54011: too many parts for a key; P0001: a trigger's RAISE. */
 function explain(cause: unknown): never {
-  const { code = "", message } = cause as Error & { code?: string };
-  throw /^(2[123]|54000|P0001)/.test(code)
+  const { code = "", file = "", message } = cause as Error & { code?: string; file?: string };
+  // These types call a bad value a syntax error. Only the server's source file tells that from a trigger's bad statement.
+  const isOfValue = code === "42601" && /^(tsvector|tsquery|ltree|hstore|jsonpath)/.test(file);
+  throw isOfValue || /^(2[123]|54000|54011|P0001)/.test(code)
     ? new DataError(`The database refuses the row: ${message}`, { cause })
     : cause;
 }

@@ -24,6 +24,7 @@ const dialect: Dialect = {
   // A call costs little, and each text of a statement is kept.
   rowsMax: 1,
   columnsMax: 2_000,
+  unaddableColumns: ["oid", "rowid", "_rowid_"],
   begin: ["BEGIN IMMEDIATE"],
   end: [],
   types: {

@@ -140,6 +140,11 @@ function checkedCell(dialect: Dialect, table: Table, { name, schema, value }: Me
   const held = column && meaningOf(column);
   const isTime = isOfTimes(held?.kind, holdsTimes);
   const cell = cellOf(dialect, isTime && schema ? asClock(schema) : schema, value);
+  const { bytesTaken } = columnOf(table, name)!;
+  if (cell instanceof Uint8Array && (bytesTaken ?? cell.length) !== cell.length)
+    throw new DataError(
+      `The column ${name} of ${table.name} would misread ${cell.length} bytes: make it BYTEA, or see to the converter`,
+    );
   const loss = column && column.name === undefined && lossOf(dialect, column, cell);
   if (loss) throw new DataError(`The column ${name} of ${table.name} ${loss}: change its type`);
   // A smaller scale is somebody's choice; 30 is MySQL's most, which auto.create takes for all beyond.

@@ -103,6 +103,11 @@ export class Tables {
       );
     this.#checkNew(table, missing);
     const { dialect } = this.#database;
+    const alias = missing.find(([name]) => dialect.unaddableColumns?.includes(name.toLowerCase()));
+    if (alias !== undefined)
+      throw new DataError(
+        `No column ${alias[0]} can be added to ${table.name}: rename it by a transform`,
+      );
     const additions = missing.map(
       ([name, schema]) => `ADD COLUMN ${this.#newName(name)} ${typeOf(dialect, schema, "value")}`,
     );
