@@ -15,6 +15,7 @@ const zerosMax = 1_000;
 export function unscaledOf(text: string, scale: number): bigint {
   const parts = /^([-+]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:[eE]([-+]?\d+))?$/.exec(text);
   if (parts === null) throw new DataError(`Cannot read "${text.slice(0, 60)}" as a decimal`);
+  if (!Number.isInteger(scale)) throw new DataError(`A decimal cannot have the scale ${scale}`);
   const [, sign, whole, fraction = "", exponent = "0"] = parts;
   const shift = scale - fraction.length + Number(exponent);
   const length = whole.length + fraction.length;
@@ -32,7 +33,7 @@ export function unscaledOf(text: string, scale: number): bigint {
 
 /** 1250n at scale 2 is "12.50". Throws DataError for an absurd scale. */
 export function decimalText(unscaled: bigint, scale: number): string {
-  if (!(scale >= -zerosMax && scale <= scaleMax))
+  if (!Number.isInteger(scale) || scale < -zerosMax || scale > scaleMax)
     throw new DataError(
       `Cannot read a decimal: its scale must be within -${zerosMax} and ${scaleMax}, got ${scale}`,
     );

@@ -1,6 +1,6 @@
 // What a value means beyond its type, by the names that Connect and Debezium give to schemas: for targets with types of their own.
 
-import { isStruct, logical, scaleOf, type Schema } from "./data.ts";
+import { DataError, isStruct, logical, scaleOf, type Schema } from "./data.ts";
 import { decimalFromBytes } from "./decimal.ts";
 import { nestedSchema } from "./infer.ts";
 
@@ -30,14 +30,38 @@ const meanings = new Map<string | undefined, Meaning>([
   ["io.debezium.data.VariableScaleDecimal", { kind: "decimal", scale: null, precision: null }],
 ]);
 
+/** How the type of a schema with that meaning begins. */
+const bearers: Readonly<Record<Meaning["kind"], string>> = {
+  date: "int",
+  time: "int",
+  timestamp: "int",
+  "zoned timestamp": "string",
+  "zoned time": "string",
+  json: "string",
+  uuid: "string",
+  decimal: "struct",
+};
+
+/** Whoever writes a record names its types: a name on a type that cannot bear it means nothing. */
 export function meaningOf(schema: Schema): Meaning | undefined {
-  if (schema.name !== logical.decimal) return meanings.get(schema.name);
-  const precision = Number(schema.parameters?.["connect.decimal.precision"]) || null;
-  return { kind: "decimal", scale: scaleOf(schema), precision };
+  if (schema.name === logical.decimal) return decimalOf(schema);
+  const meaning = meanings.get(schema.name);
+  return meaning && schema.type.startsWith(bearers[meaning.kind]) ? meaning : undefined;
 }
 
-/** The text of a value that means a decimal. */
-export const digitsOfDecimal = (value: unknown): string =>
-  isStruct(value)
-    ? decimalFromBytes(value["value"] as Uint8Array, value["scale"] as number)
-    : (value as string);
+function decimalOf(schema: Schema): Meaning | undefined {
+  const scale = scaleOf(schema);
+  if (schema.type !== "bytes" || !Number.isSafeInteger(scale)) return undefined;
+  const digits = Number(schema.parameters?.["connect.decimal.precision"]);
+  const precision = Number.isSafeInteger(digits) && digits > 0 ? digits : null;
+  return { kind: "decimal", scale, precision };
+}
+
+/** The text of a value that means a decimal. Throws DataError. */
+export function digitsOfDecimal(decimal: unknown): string {
+  if (!isStruct(decimal)) return decimal as string;
+  const { value, scale } = decimal;
+  if (value instanceof Uint8Array && typeof scale === "number")
+    return decimalFromBytes(value, scale);
+  throw new DataError("A VariableScaleDecimal must have a number in scale, and bytes in value");
+}

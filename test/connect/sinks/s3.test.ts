@@ -169,3 +169,18 @@ test("a topic that a row has named is refused if no key can hold it", async () =
       "DataError: The record's topic cannot name a folder",
     );
 });
+
+test("no name of a type makes a record spoil its Parquet file", async () => {
+  const format = await parquetFormat({ "parquet.codec": "none" } as never);
+  const name = "io.debezium.data.VariableScaleDecimal";
+  const decimal = { name: "org.apache.kafka.connect.data.Decimal", parameters: { scale: "40" } };
+  const valueSchema = structSchema(name, [["n", { type: "int32", ...decimal }]]);
+  const lacking = structSchema(undefined, [["price", valueSchema]]);
+  const [odd, plain] = placed({ topic: "t" }, [
+    { valueSchema: lacking, value: { price: { n: 7 } } },
+    { valueSchema: { ...valueSchema, name: undefined }, value: { n: 7 } },
+  ]);
+  expect(() => format.itemOf(odd)).toThrow("A VariableScaleDecimal must have");
+  const { buffer } = format.fileOf([format.itemOf(plain)[0]], valueSchema);
+  expect(await parquetReadObjects({ file: buffer as ArrayBuffer })).toEqual([{ n: 7 }]);
+});

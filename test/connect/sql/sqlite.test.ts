@@ -285,3 +285,15 @@ test("a field that SQLite cannot add as a column is the record's fault", async (
   await write({ id: 1 });
   expect(await failureOf(write({ id: 2, OID: 7 }))).toStartWith("DataError: No column OID");
 });
+
+test("a type's name means nothing on a schema that cannot bear it", async () => {
+  const fields = [
+    { name: "at", schema: { type: "string", name: "io.debezium.time.MicroTimestamp" } },
+    { name: "day", schema: { type: "float64", name: "io.debezium.time.Date" } },
+  ] as const;
+  const value = { at: "2026-01-31", day: 1.5 };
+  await writeSink(sqlSink, { "connection.url": `file:${path}`, "auto.create": "true" }, [
+    { topic: "misnamed", valueSchema: { type: "struct", fields }, value },
+  ]);
+  expect(database.prepare("SELECT * FROM misnamed").all()).toEqual([value]);
+});

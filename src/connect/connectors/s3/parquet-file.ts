@@ -46,7 +46,8 @@ const leaves: Partial<Record<SchemaType, Leaf>> = {
   bytes: { type: "BYTE_ARRAY" },
 };
 
-const tableOf = oncePerSchema((schema) => columnOf("root", { ...schema, optional: false }));
+/** Without its name, which might be a decimal's. */
+const tableOf = oncePerSchema(({ fields }) => columnOf("root", { type: "struct", fields }));
 
 export async function parquetFormat(config: S3Settings): Promise<FileFormat<Struct>> {
   const { parquetWriteBuffer } = await driver("hyparquet-writer", () => import("hyparquet-writer"));
@@ -169,7 +170,7 @@ const cell = ({ cellOf }: Column, value: unknown): unknown =>
 /** null: it is a group. */
 function leafOf(schema: Schema): readonly [Leaf, Column["cellOf"]] | null {
   const meaning = meaningOf(schema);
-  if (schema.name === nestedSchema.name) return [text, anyJson];
+  if (schema.name === nestedSchema.name && meaning) return [text, anyJson];
   if (meaning?.kind === "decimal") {
     const { scale } = meaning;
     const precision = Math.min(meaning.precision ?? precisionMax, precisionMax);
