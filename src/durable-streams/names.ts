@@ -22,9 +22,10 @@ export function topicOf(path: string): string {
   return `${name.replaceAll(/[^\w.-]/g, "-")}-${hash}`;
 }
 
-/** `*` stands for one segment, `**` for any number of them. Cost: the product of both counts of segments, at worst. */
+/** `*` stands for one segment, `**` for any number of them. Empty ones do not count, as at the protocol's own server.
+ *  Cost: the product of both counts of segments, at worst. */
 export function matches(pattern: string, path: string): boolean {
-  const [parts, segments] = [pattern.split("/"), path.split("/")];
+  const [parts, segments] = [segmentsOf(pattern), segmentsOf(path)];
   // Behind the last `**` that was met, and the segment at which what follows it is being tried.
   let [again, tried] = [-1, 0];
   let part = 0;
@@ -36,6 +37,8 @@ export function matches(pattern: string, path: string): boolean {
   }
   return parts.slice(part).every((rest) => rest === "**");
 }
+
+const segmentsOf = (path: string): string[] => path.split("/").filter((one) => one !== "");
 
 /** The paths that a subscription names, or a Rejection is thrown. */
 export function checkedNamed(paths: readonly string[]): readonly string[] {

@@ -2,7 +2,7 @@
 
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { offsetText } from "../../src/durable-streams/names.ts";
-import { startCluster } from "../../src/testing/index.ts";
+import { startBroker, startCluster } from "../../src/testing/index.ts";
 import { until } from "../node/cluster-processes.ts";
 import { ask, root, statusOf, textOf } from "./requests.ts";
 
@@ -102,5 +102,34 @@ test("the same PUT at another address leads the callbacks there, and keeps the c
   expect(await called.promise).toMatchObject({
     callback_url: `${two.url}${root}${path}/callback`,
     streams: [{ acked_offset: offsetText(1) }],
+  });
+});
+
+test.each([{ pattern: "/jobs/*" }, { pattern: "jobs/*/" }, { streams: ["/jobs/a/"] }])(
+  "slashes around the paths of a subscription mean nothing: %j",
+  async (finding) => {
+    await using node = await startBroker();
+    await ask(node, "PUT wakes", { body: [] });
+    const body = { type: "pull-wake", wake_stream: "/wakes", ...finding };
+    await ask(node, `PUT ${path}`, { body });
+    await ask(node, "PUT jobs/a", { body: "work" });
+    const claimed = await ask(node, `POST ${path}/claim`, { body: { worker: "w" } });
+    expect(claimed.status).toBe(200);
+    const { token, streams, ...wake } = (await claimed.json()) as Wake;
+    const acks = [{ stream: "/jobs/a", offset: streams[0].tail_offset }];
+    const done = { body: { ...wake, acks, done: true }, authorization: `Bearer ${token}` };
+    const told = await (await ask(node, `POST ${path}/ack`, done)).json();
+    expect(told).toEqual({ ok: true, next_wake: false });
+    await ask(node, "POST jobs/a", { body: "more" });
+    await until("the wake's event", async () => (await textOf(node, "wakes")).includes("jobs/a"));
+  },
+);
+
+test("a stream whose own path ends in a slash can be named", async () => {
+  await using node = await startBroker();
+  await ask(node, "PUT jobs/", { body: "old" });
+  const body = { type: "pull-wake", wake_stream: "wakes", streams: ["jobs/"] };
+  expect(await (await ask(node, `PUT ${path}`, { body })).json()).toMatchObject({
+    streams: [{ path: "jobs/", acked_offset: offsetText(1) }],
   });
 });

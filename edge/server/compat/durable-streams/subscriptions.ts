@@ -3,6 +3,7 @@
 import { isIP } from "node:net";
 import { unbracketed } from "../../../../src/hosts.ts";
 import type {
+  CatalogTable,
   Subscription,
   SubscriptionConfig,
 } from "../../../../src/durable-streams/catalog-table.ts";
@@ -45,7 +46,11 @@ export async function keys({ http, durable }: Call): Promise<HttpAnswer> {
 
 export async function create(call: Call): Promise<HttpAnswer> {
   const { http, durable, id } = call;
-  const config = configOf(await membersOf(http), durable.allowPrivate);
+  const config = configOf(
+    await membersOf(http),
+    await durable.catalog.table(),
+    durable.allowPrivate,
+  );
   for (const path of config.streams) demand(http, "read", path);
   if (config.delivery.type === "pull-wake") demand(http, "write", config.delivery.stream);
   const owner = ownerFrom(http.services.security, http.caller);
@@ -64,14 +69,16 @@ export async function remove({ http, durable, id }: Call): Promise<HttpAnswer> {
 }
 
 export async function addStreams({ http, durable, id }: Call): Promise<HttpAnswer> {
-  const paths = pathsOf((await membersOf(http))["streams"]);
+  const paths = pathsOf((await membersOf(http))["streams"], await durable.catalog.table());
   for (const path of paths) demand(http, "read", path);
   checkNoLoop((await durable.subscriptions.find(id)).config.delivery, paths);
   await durable.subscriptions.addStreams(id, paths);
   return bare(http, 204);
 }
 
-export async function removeStream({ http, durable, id, path }: Call): Promise<HttpAnswer> {
+export async function removeStream({ http, durable, id, path: given }: Call): Promise<HttpAnswer> {
+  const { named } = await durable.subscriptions.find(id);
+  const path = named.includes(given) ? given : pathOf(given, durable.catalog.known());
   demand(http, "read", path);
   await durable.subscriptions.removeStream(id, path);
   return bare(http, 204);
@@ -102,7 +109,8 @@ export async function acknowledge(call: Call): Promise<HttpAnswer> {
   const { acks = [], done } = members;
   if (!Array.isArray(acks)) throw invalid("acks must be a list");
   const offsets = acks.map(
-    (ack: Members | null) => [checkedPath(ack?.["stream"]), parseOffset(ack?.["offset"])] as const,
+    (ack: Members | null) =>
+      [pathOf(ack?.["stream"], durable.catalog.known()), parseOffset(ack?.["offset"])] as const,
   );
   const report = { token, ...wakeOf(members), acks: new Map(offsets), isDone: done === true };
   return http.json(200, { ok: true, next_wake: await durable.subscriptions.report(id, report) });
@@ -155,11 +163,15 @@ async function membersOf(http: RouteContext): Promise<Members> {
   throw invalid("The body must be a JSON object");
 }
 
-function configOf(members: Members, allowPrivate: readonly string[]): SubscriptionConfig {
+function configOf(
+  members: Members,
+  table: CatalogTable,
+  allowPrivate: readonly string[],
+): SubscriptionConfig {
   const pattern = textOf(members, "pattern") || null;
   if (pattern !== null && pattern.split("/").length > streamLimits.patternSegmentsMax)
     throw invalid(`pattern may have ${streamLimits.patternSegmentsMax} segments`);
-  const streams = pathsOf(members["streams"] ?? []);
+  const streams = pathsOf(members["streams"] ?? [], table);
   if (pattern === null && streams.length === 0) throw invalid("pattern or streams must be given");
   const lease = members["lease_ttl_ms"] ?? leaseMs.usual;
   if (
@@ -169,7 +181,7 @@ function configOf(members: Members, allowPrivate: readonly string[]): Subscripti
     lease > leaseMs.most
   )
     throw invalid(`lease_ttl_ms must be ${leaseMs.least} to ${leaseMs.most}`);
-  const delivery = deliveryOf(members, allowPrivate);
+  const delivery = deliveryOf(members, table, allowPrivate);
   checkNoLoop(delivery, streams);
   return {
     pattern,
@@ -182,10 +194,11 @@ function configOf(members: Members, allowPrivate: readonly string[]): Subscripti
 
 function deliveryOf(
   members: Members,
+  table: CatalogTable,
   allowPrivate: readonly string[],
 ): SubscriptionConfig["delivery"] {
   const { type, webhook, wake_stream: stream } = members;
-  if (type === "pull-wake" && stream !== undefined) return { type, stream: checkedPath(stream) };
+  if (type === "pull-wake" && stream !== undefined) return { type, stream: pathOf(stream, table) };
   const url = (webhook as Members | null | undefined)?.["url"];
   if (type !== "webhook" || typeof url !== "string")
     throw invalid('type must be "webhook" with webhook.url, or "pull-wake" with wake_stream');
@@ -226,11 +239,17 @@ function wakeOf(members: Members): Pick<Report, "wakeId" | "generation"> {
   throw invalid("wake_id and generation must be those of the wake");
 }
 
-function pathsOf(list: unknown): readonly string[] {
+function pathsOf(list: unknown, table: CatalogTable): readonly string[] {
   const { namedStreamsMax } = streamLimits;
   if (!Array.isArray(list) || list.length > namedStreamsMax)
     throw invalid(`streams must be a list of at most ${namedStreamsMax} paths`);
-  return checkedNamed([...new Set(list.map(checkedPath))].sort());
+  return checkedNamed([...new Set(list.map((one) => pathOf(one, table)))].sort());
+}
+
+/** The protocol's own server drops slashes around it, so its users write "/chat/lobby". A stream may have them in its path, too. */
+function pathOf(given: unknown, { streams }: CatalogTable): string {
+  const path = checkedPath(given);
+  return streams.has(path) ? path : checkedPath(/[^/](?:.*[^/])?/s.exec(path)?.[0]);
 }
 
 function textOf(members: Members, name: string): string | null {
