@@ -475,3 +475,30 @@ test("a commit of the largest offset is out of range like any other behind the e
   await made.ask("POST /offsets", { offsets });
   expect(await made.values()).toEqual(["a"]);
 });
+
+test("a time that is a number is in seconds, as at Confluent, unless it can only be ms", async () => {
+  const seconds = Math.floor(Date.now() / 1_000) - 9;
+  const sent = [seconds, `${seconds + 1}`, seconds + 2.25, (seconds + 3) * 1_000];
+  const entries = sent.map((timestamp, id) => ({
+    id,
+    timestamp,
+    value: { type: "JSON", data: id },
+  }));
+  await ask(`POST ${v3}/topics/seconds/records:batch`, { entries });
+  const times = await reader("seconds");
+  expect(await times.records()).toMatchObject(
+    [0, 1, 2.25, 3].map((later) => ({ timestamp: (seconds + later) * 1_000 })),
+  );
+  const timestamps = [{ topic: "seconds", partition: 0, timestamp: seconds + 2 }];
+  await times.ask("POST /positions", { timestamps });
+  expect(await times.values()).toEqual([2, 3]);
+});
+
+test.each([{ replication_factor: 1 }, { configs: [{ name: "retention.ms", value: "-1" }] }])(
+  "PATCH of a topic refuses what it would not change: %j",
+  async (more) => {
+    await ask(`POST ${v3}/topics`, { topic_name: "patched" });
+    const told = await ask(`PATCH ${v3}/topics/patched`, { partitions_count: 2, ...more });
+    expect(told.status).toBe(422);
+  },
+);

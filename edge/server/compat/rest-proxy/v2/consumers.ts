@@ -13,7 +13,6 @@ import {
   type Reader,
 } from "../../../../../src/registry/json-fields.ts";
 import { takeGroupTurn, weightOfPartitions } from "../../../heavy-requests.ts";
-import { parseTime } from "../../../positions.ts";
 import type { RouteContext } from "../../../route-context.ts";
 import { consume } from "../../kafka-rest/consume.ts";
 import { Consumer, moved, type PlacedOffset } from "../../kafka-rest/consumer.ts";
@@ -31,7 +30,7 @@ import type { Operation, RestCall } from "../../kafka-rest/operation.ts";
 import { committedAt, keyOf, known, offsetsAt } from "../../kafka-rest/places.ts";
 import { fail } from "../errors.ts";
 import { linkTo } from "../links.ts";
-import { exactObjectOf } from "../record-fields.ts";
+import { exactObjectOf, instant } from "../record-fields.ts";
 import { formats, recordsType, reply, type Format } from "./media-types.ts";
 import { recordForm } from "./record-form.ts";
 
@@ -185,9 +184,7 @@ async function getAssignment(call: RestCall) {
 }
 
 const placedTime: Reader<Place & { readonly timestamp: number }> = (value, at) => {
-  const timestamp = parseTime(text(members(value, at)["timestamp"], "timestamp"));
-  if (timestamp === null) fail("bad_request", "timestamp must be a time as in RFC 3339");
-  return { ...place(value, at), timestamp };
+  return { ...place(value, at), timestamp: instant(members(value, at)["timestamp"], "timestamp") };
 };
 
 const readSeek = exactObjectOf({

@@ -10,12 +10,11 @@ import { faultOf, granted } from "../../../../../src/errors.ts";
 import { limits } from "../../../../../src/limits.ts";
 import { recordParts, withoutIds, type RecordPart } from "../../../../../src/records/schema-id.ts";
 import { int32, oneOf, text } from "../../../../../src/registry/json-fields.ts";
-import { parseTime } from "../../../positions.ts";
 import type { RecordInput } from "../../../record-json.ts";
 import type { RouteContext } from "../../../route-context.ts";
 import { admit, append, newRecord, writableTopic } from "../../kafka-rest/append.ts";
 import { listUpTo, natural, rawJson } from "../../kafka-rest/json-body.ts";
-import { bytesOfBase64, exactObjectOf } from "../record-fields.ts";
+import { bytesOfBase64, exactObjectOf, instant } from "../record-fields.ts";
 import { errorOf, fail } from "../errors.ts";
 import {
   encodeAll,
@@ -33,8 +32,6 @@ export const rawMembers = ["data"];
 const schemasMax = 32;
 /** Each of 500 reports may quote a stored schema's name: that made an answer of 225 MB. */
 const messageCharsMax = 4_000;
-/** The last moment that a Date can hold. */
-const timeMax = 8.64e15;
 
 const readPart = exactObjectOf({
   type: oneOf(["BINARY", "JSON", "STRING", "AVRO", "JSONSCHEMA", "PROTOBUF"], "bad_request"),
@@ -53,10 +50,7 @@ const readRecord = exactObjectOf({
   headers: listUpTo(limits.headersPerRecordMax, exactObjectOf({ name: text, value: text })),
   key: readPart,
   value: readPart,
-  timestamp(value, at) {
-    const time = parseTime(text(value, at)) ?? Infinity;
-    return time <= timeMax ? time : fail("bad_request", `${at} must be a time as in RFC 3339`);
-  },
+  timestamp: instant,
 });
 
 type Part = ReturnType<typeof readPart>;

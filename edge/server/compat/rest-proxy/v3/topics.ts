@@ -116,9 +116,11 @@ async function createTopic(call: RestCall) {
   return http.json(201, json);
 }
 
+const readGrowth = exactObjectOf({ partitions_count: int32, validate_only: flag });
+
 async function addPartitions(call: RestCall) {
   const { http } = call;
-  const body = readTopic(await smallBody(http), "The body");
+  const body = readGrowth(await smallBody(http), "The body");
   const total = required(body.partitions_count, "partitions_count");
   const how = { validateOnly: body.validate_only ?? false };
   const { name, partitions } = await topicNamed(http, http.topic);
