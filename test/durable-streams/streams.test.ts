@@ -184,3 +184,14 @@ test.each([
   });
   expect(await statusOf(node, line)).toBe(status);
 });
+
+test.each(["POST", "DELETE"])(
+  "%s under If-Match is refused, not done regardless",
+  async (method) => {
+    await using node = await startBroker();
+    await ask(node, "PUT guarded", { body: "one" });
+    const conditional = { "if-match": '"other"', ...(method === "POST" && { body: "two" }) };
+    expect(await statusOf(node, `${method} guarded`, conditional)).toBe(400);
+    expect(await textOf(node, "guarded")).toBe("one");
+  },
+);

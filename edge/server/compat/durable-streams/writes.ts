@@ -59,6 +59,7 @@ export async function createStream({ http, durable, path }: Call): Promise<HttpA
 }
 
 export async function appendToStream({ http, durable, path }: Call): Promise<HttpAnswer> {
+  checkUnconditional(http);
   const marks = {
     producer: producerOf(http),
     seq: textHeader(http, "Stream-Seq"),
@@ -88,10 +89,17 @@ export async function appendToStream({ http, durable, path }: Call): Promise<Htt
 }
 
 export async function deleteStream({ http, durable, path }: Call): Promise<HttpAnswer> {
+  checkUnconditional(http);
   granted(await throttle(http, "controller_mutation_rate"));
   await durable.lifetimes.delete(await durable.streams.find(path));
   http.charge("controller_mutation_rate", 1);
   return bare(http, 204);
+}
+
+/** Reads have an ETag, but the protocol has no conditions. "If it exists" holds of all that can be changed. */
+function checkUnconditional({ context }: RouteContext): void {
+  if ((context.headers["if-match"] ?? "*") !== "*")
+    throw invalid("If-Match is not supported; nothing was changed. Stream-Seq orders writers");
 }
 
 function answer(http: RouteContext, outcome: Outcome, producer: Producer | null, count = 0) {
