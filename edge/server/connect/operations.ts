@@ -219,7 +219,10 @@ function offsetsIn(body: unknown): ConnectorOffset[] {
   if (!Array.isArray(offsets) || offsets.length === 0)
     throw invalid("Partitions / offsets need to be provided for an alter offsets request");
   return offsets.map((given) => {
-    const { partition, offset = null } = Object(given) as Record<string, unknown>;
+    const { partition, offset = null, ...others } = Object(given) as Record<string, unknown>;
+    // A misspelt offset would count as null, and be reset.
+    if (Object.keys(others).length > 0)
+      throw invalid('An item of offsets has "partition" and "offset", and nothing else');
     if (isFlat(partition) && (offset === null || isFlat(offset)))
       return { partition, offset } as ConnectorOffset;
     throw invalid("A partition must be a flat JSON object, and an offset too, or null");
