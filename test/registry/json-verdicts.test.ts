@@ -56,6 +56,17 @@ test.each<[string, object, unknown, unknown]>([
   expect(checking(schema, invalid)).toThrow(Mismatch);
 });
 
+const deep = `${"[".repeat(100_000)}${"]".repeat(100_000)}`;
+
+test.each([
+  ["a number beyond the doubles and null", "[1e999, -1e999, null]"],
+  ["a list and its text", '[[1], [2], "[1]"]'],
+  ["the only list, which is not looked into", `[${deep}, 1]`],
+])("uniqueItems takes %s", (_, json) => {
+  const codec = jsonCodec({ type: "JSON", text: '{"uniqueItems": true}', references: [] });
+  expect(() => codec.encode(json)).not.toThrow();
+});
+
 test("a pattern on which the engine gives up lets nothing pass", () => {
   const schema = { not: { pattern: "^(a+)+b|c$" } };
   expect(checking(schema, "aaa")).not.toThrow();

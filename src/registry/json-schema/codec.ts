@@ -79,9 +79,15 @@ const uniqueItems: FuncKeywordDefinition = {
   type: "array",
   errors: false,
   error: { message: "must NOT have duplicate items" },
-  validate: (isAsked: boolean, items: unknown[]) =>
-    !isAsked || new Set(items.map(sortedText)).size === items.length,
+  validate: (isAsked: boolean, items: unknown[]) => !isAsked || areDistinct(items),
 };
+
+/** A text costs an item's whole size, at each level of a recursive schema: only lists and objects get one, and only beside another. */
+function areDistinct(items: readonly unknown[]): boolean {
+  if (new Set(items).size < items.length) return false;
+  const nested = items.filter((item) => typeof item === "object" && item !== null);
+  return nested.length < 2 || new Set(nested.map(sortedText)).size === nested.length;
+}
 
 /** For `const` and `enum`. ajv's own takes members named `constructor`, `toString` or `valueOf` for methods. */
 function isEqual(one: unknown, other: unknown): boolean {
