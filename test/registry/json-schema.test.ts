@@ -99,6 +99,17 @@ describe("between two JSON Schemas", () => {
       open({ a: string }),
       open({ a: string }, { required: ["a"] }),
     ],
+    ["REQUIRED_ATTRIBUTE_ADDED #/required/a", open({}), open({}, { required: ["a"] })],
+    [
+      "COMBINED_TYPE_SUBSCHEMAS_CHANGED #/",
+      { allOf: [open({ a: string, b: string }), { required: ["a"] }] },
+      { allOf: [open({ a: string, b: string }), { required: ["a", "b"] }] },
+    ],
+    [
+      "REQUIRED_PROPERTY_WITH_DEFAULT_ADDED_TO_OPEN_CONTENT_MODEL #/properties/a",
+      open({}),
+      open({ a: { default: 1 } }, { required: ["a"] }),
+    ],
     [
       "PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL #/properties/a",
       closed({ a: string }),

@@ -18,20 +18,10 @@ export function compareObjects(pair: Pair<ObjectNode>, difference: Difference): 
   const { writer, reader } = pair;
   for (const [name, schema] of reader.properties) {
     const written = writer.properties.get(name);
-    if (written === undefined) {
-      propertyAdded(pair, name, difference);
-      continue;
-    }
-    difference.include({ writer: written, reader: schema }, `/properties/${name}`);
-    if (writer.required.has(name) === reader.required.has(name)) continue;
-    const place = { path: `/required/${name}`, name: `"${name}"` };
-    if (writer.required.has(name)) difference.add("REQUIRED_ATTRIBUTE_REMOVED", place);
-    else
-      difference.add(
-        hasDefault(schema) ? "REQUIRED_ATTRIBUTE_WITH_DEFAULT_ADDED" : "REQUIRED_ATTRIBUTE_ADDED",
-        place,
-      );
+    if (written === undefined) propertyAdded(pair, name, difference);
+    else difference.include({ writer: written, reader: schema }, `/properties/${name}`);
   }
+  compareRequired(pair, difference);
   for (const name of writer.properties.keys())
     if (!reader.properties.has(name))
       for (const allows of unlisted(reader, name, difference))
@@ -65,6 +55,20 @@ export function compareArrays(
     });
 }
 
+/** A name may be required without being listed. One that only the reader lists is left to propertyAdded(). */
+function compareRequired({ writer, reader }: Pair<ObjectNode>, difference: Difference): void {
+  difference.comparison.limit.spend((writer.required.size + reader.required.size) / 4);
+  for (const name of reader.required.symmetricDifference(writer.required)) {
+    const schema = reader.properties.get(name);
+    if (schema && !writer.properties.has(name)) continue;
+    const place = { path: `/required/${name}`, name: `"${name}"` };
+    if (writer.required.has(name)) difference.add("REQUIRED_ATTRIBUTE_REMOVED", place);
+    else if (schema && hasDefault(schema))
+      difference.add("REQUIRED_ATTRIBUTE_WITH_DEFAULT_ADDED", place);
+    else difference.add("REQUIRED_ATTRIBUTE_ADDED", place);
+  }
+}
+
 function propertyAdded(
   { writer, reader }: Pair<ObjectNode>,
   name: string,
@@ -74,7 +78,7 @@ function propertyAdded(
   const { schema, place } = member;
   const models = unlisted(writer, name, difference);
   const isOpen = models.includes(true);
-  const asksNoMore = !reader.required.has(name) || writer.required.has(name) || hasDefault(schema);
+  const asksNoMore = !reader.required.has(name) || writer.required.has(name);
   if (isOpen && asksNoMore && resolved(schema).kind === "anything")
     return difference.add("PROPERTY_WITH_EMPTY_SCHEMA_ADDED_TO_OPEN_CONTENT_MODEL", place);
   for (const allows of models)
