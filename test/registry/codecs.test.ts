@@ -283,6 +283,15 @@ test.each<[object, unknown, unknown]>([
   [{ uniqueItems: true }, [{ valueOf: 1 }, { valueOf: 2 }], [{ toString: 1 }, { toString: 1 }]],
   [{ const: { constructor: [0] } }, { constructor: [0] }, { constructor: { 0: 0 } }],
   [{ enum: [{ a: [null], b: 1 }] }, { b: 1, a: [null] }, { valueOf: 1, b: 1 }],
+  [
+    {
+      $schema: "http://json-schema.org/draft-04/schema#",
+      "x-example": { id: "1", parent: { id: "1" } },
+      type: "string",
+    },
+    "",
+    1,
+  ],
   [{ required: ["a", ""] }, { a: 1, "": 1 }, { a: 1 }],
   [{ dependencies: { a: [""] } }, { a: 1, "": 1 }, { a: 1 }],
   [{ items: { type: "string" }, uniqueItems: true }, ["__proto__"], ["__proto__", "__proto__"]],

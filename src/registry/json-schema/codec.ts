@@ -190,7 +190,8 @@ function adapt(json: unknown, draft: Draft): void {
   // Such an id only repeats the subschema's place, and is often copied along with it.
   for (const id of ["$id", "id"])
     if (typeof json[id] === "string" && json[id].startsWith("#/")) delete json[id];
-  if (draft === 4) [json.example, json.examples].forEach(removeIds);
+  if (draft === 4)
+    for (const name in json) if (/^(x-)?examples?$/.test(name)) removeIds(json[name]);
   // Without a further keyword, ajv follows the `$ref` while it still looks for the id, without end.
   if (typeof json.$id === "string" && typeof json.$ref === "string") json.$comment ??= "";
   for (const [flag, bound] of [
