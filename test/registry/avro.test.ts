@@ -55,6 +55,13 @@ const validate = (root: unknown, ...references: unknown[]) =>
 const validateBoth = (one: unknown, other: unknown, root: unknown = ["A", "B"]) =>
   validate(root, avroRecord("A", { t: one }), avroRecord("B", { t: other }));
 
+test.each(["float", "double"])("a text as the default of a %s must be a number to Java", (type) => {
+  const validating = (text: string) => () =>
+    validate({ ...avroRecord("R", {}), fields: [{ name: "n", type, default: text }] });
+  for (const text of ["", "null", "nan", "0,5"]) expect(validating(text)).toThrow("field n");
+  for (const text of ["0", " 1.5 ", "1f", ".5e3D", "NaN", "-Infinity"]) validating(text)();
+});
+
 test.each([
   [currency("EUR", "USD"), currency("CHF", "EUR", "USD")],
   [avroRecord("T", { a: "int", b: "int" }), avroRecord("T", { b: "int", a: "int" })],
@@ -100,6 +107,18 @@ test("a reason names the field, also inside a union", () => {
   const [reason] = compare(order({ zip: "int" }), order({}));
   expect(reason).toMatchObject({ errorType: "MISSING_UNION_BRANCH", path: "/fields/0/type/1" });
   expect(reason.description).toContain("its field 'zip' in the new schema has no default");
+});
+
+test("a field cannot take two of the writer's by its aliases", () => {
+  const aliased = (name: string, ...aliases: string[]) => ({
+    ...avroRecord("R", {}),
+    fields: [{ name, aliases, type: "int" }],
+  });
+  const both = avroRecord("R", { a: "int", b: "int" });
+  expect(compare(aliased("b", "a"), both)[0].description).toContain("both b and a of the old");
+  expect(compare(aliased("c", "a", "b"), both)).toHaveLength(1);
+  expect(compare(aliased("c", "a", "d"), both)).toEqual([]);
+  expect(compare(aliased("b", "b"), both)).toEqual([]);
 });
 
 test("types that double at each of 60 levels are compared once each", () => {

@@ -38,6 +38,8 @@ const rules = {
     `is ${wanted} in the ${reader} schema, which cannot read the ${found} of the ${writer} schema`,
   MISSING_UNION_BRANCH: ({ found }, reader, writer) =>
     `is a union in the ${reader} schema with no branch that can read the ${found} of the ${writer} schema`,
+  twoSources: ({ found }, reader, writer) =>
+    `in the ${reader} schema stands for both ${found} of the ${writer} schema; an alias must not name a field that is written beside it`,
 } satisfies Record<string, (facts: Facts, reader: string, writer: string) => string>;
 
 interface Facts {
@@ -137,7 +139,10 @@ class Resolution {
   #fields({ reader, writer }: Pair<AvroRecord>): Reason[] {
     const written = new Map(writer.fields.map(({ name, type }) => [name, type]));
     return reader.fields.flatMap(({ name, aliases, type, default: fallback }, i): Reason[] => {
-      const other = written.get([name, ...aliases].find((one) => written.has(one)) ?? name);
+      const sources = [...new Set([name, ...aliases])].filter((one) => written.has(one));
+      if (sources.length > 1)
+        return [{ ...twoSources(sources), path: `/fields/${i}`, field: name }];
+      const other = written.get(sources[0]);
       if (other !== undefined)
         return this.#below(`/fields/${i}/type`, { reader: type, writer: other }, name);
       if (fallback !== undefined) return [];
@@ -175,6 +180,12 @@ function names({
 }: Pair<NamedType>): Reason[] {
   if (simpleName(wanted) === simpleName(found) || aliases.includes(found)) return [];
   return [{ type: "NAME_MISMATCH", path: "/name", wanted, found, info: `expected: ${found}` }];
+}
+
+/** Java's checker throws here, and its reader too. */
+function twoSources([one, other]: readonly string[]): Omit<Reason, "path"> {
+  const found = `${one} and ${other}`;
+  return { type: "NAME_MISMATCH", toldAs: "twoSources", found, info: `matches ${found}` };
 }
 
 function sizes({ reader: wanted, writer: found }: Pair<number>): Reason[] {

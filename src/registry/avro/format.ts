@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { InvalidSchema, tagsIn, type Format, type TagEdit, type TaggedEntity } from "../format.ts";
 import { Mismatch } from "../codec.ts";
+import { shown } from "../exact-json.ts";
 import { printAvro } from "./canonical.ts";
 import { compareAvro } from "./compare.ts";
 import { AvroEncoder } from "./encode.ts";
@@ -24,6 +25,7 @@ export const avro: Format<AvroSchema> = {
   validate(schema, { normalize }) {
     checkNames(schema);
     checkCopies(schema);
+    checkFloatTexts(schema);
     // As at Confluent, only who asks for normalisation has defaults checked.
     if (normalize) checkDefaults(schema);
   },
@@ -62,6 +64,21 @@ function layoutOf(type: AvroType): unknown {
   if (type.kind === "enum") return [type.kind, type.symbols];
   const size = type.kind === "fixed" ? type.size : null;
   return [type.kind, size, type.properties["logicalType"], decimalOf(type), parts];
+}
+
+/** What Java's Double.parseDouble() takes, but for hexadecimals. */
+const javaDouble = /^\s*[+-]?(NaN|Infinity|(\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?[fFdD]?)\s*$/;
+
+/** Java's parser turns such a default into a number even when it checks none, so its consumers could read no record. */
+function checkFloatTexts({ named }: AvroSchema): void {
+  for (const record of named.values())
+    for (const { name, type, default: text } of record.kind === "record" ? record.fields : []) {
+      const isFloat = type.kind === "float" || type.kind === "double";
+      if (isFloat && typeof text === "string" && !javaDouble.test(text))
+        throw new InvalidSchema(
+          `Invalid default for field ${name}: it must be a number, got ${shown(text)}`,
+        );
+    }
 }
 
 function checkDefaults({ named }: AvroSchema): void {
