@@ -29,6 +29,14 @@ export function parseExact(
   );
 }
 
+/** For parseExact(): one form for all spellings of a double, which is not that of an integer. */
+export function asDouble(source: string): unknown {
+  const value = Number(source);
+  if (!/[.e]/i.test(source) || !Number.isFinite(value)) return json.rawJSON(source);
+  if (Object.is(value, -0)) return json.rawJSON("-0.0");
+  return Number.isInteger(value) ? json.rawJSON(value.toFixed(1)) : value;
+}
+
 /** The double that is printed as 1700000000123456800 is 1700000000123456768. */
 const isExact = (value: number, source: string): boolean =>
   String(value) === source && (!/^-?\d{16,}$/.test(source) || BigInt(value) === BigInt(source));

@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import { Fault } from "../errors.ts";
 import { avro } from "./avro/format.ts";
-import { parseExact } from "./exact-json.ts";
+import { asDouble, parseExact } from "./exact-json.ts";
 import {
   InvalidSchema,
   type CompareOptions,
@@ -39,7 +39,7 @@ export interface Fingerprints {
 
 interface Hashes {
   readonly exact: string;
-  /** Confluent compares Avro's properties in any order, and Karapace stores them sorted. */
+  /** Confluent compares Avro's properties in any order, and Karapace stores them sorted. Java sends 0.00 as 0.0. */
   readonly sorted: string;
 }
 
@@ -65,7 +65,7 @@ export class FormatVerbs {
       createHash("sha256").update(source.type).update(text).digest("base64");
     const hashes = (text: string): Hashes => {
       const exact = hash(text);
-      return { exact, sorted: isAvro ? hash(sortedText(parseExact(text))) : exact };
+      return { exact, sorted: isAvro ? hash(sortedText(parseExact(text, asDouble))) : exact };
     };
     return this.#with(source, (format, model) => {
       const canonical = hashes(format.canonical(model));

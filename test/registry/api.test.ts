@@ -102,6 +102,12 @@ const scripts: Readonly<Record<string, readonly Line[]>> = {
     [toB, { schema: recordOf("x", "y") }, 200],
     ["POST /subjects/b", { schema: recordOf("y", "x") }, 40403],
   ],
+  "an Avro schema is found with its doubles as Java spells them": [
+    [toA, { schema: '{"type":"int","a":[0.00,1.50,0.0001,1e7]}' }, { id: 1 }],
+    ["POST /subjects/a", { schema: '{"type":"int","a":[0.0,1.5,1.0E-4,1.0E7]}' }, { id: 1 }],
+    ["POST /subjects/a", { schema: '{"type":"int","a":[0,1.5,1.0E-4,1.0E7]}' }, 40403],
+    ["POST /subjects/a", { schema: '{"type":"int","a":[-0.0,1.5,1.0E-4,1.0E7]}' }, 40403],
+  ],
   "versions that differ only in the order of properties each keep their clients": [
     ["PUT /mode", { mode: "IMPORT" }, 200],
     [toA, { schema: '{"type":"int","a":1,"b":2}', metadata: owned, id: 1 }, 200],
