@@ -109,11 +109,12 @@ test("a reason names the field, also inside a union", () => {
   expect(reason.description).toContain("its field 'zip' in the new schema has no default");
 });
 
+const aliased = (name: string, ...aliases: string[]) => ({
+  ...avroRecord("R", {}),
+  fields: [{ name, aliases, type: "int" }],
+});
+
 test("a field cannot take two of the writer's by its aliases", () => {
-  const aliased = (name: string, ...aliases: string[]) => ({
-    ...avroRecord("R", {}),
-    fields: [{ name, aliases, type: "int" }],
-  });
   const both = avroRecord("R", { a: "int", b: "int" });
   expect(compare(aliased("b", "a"), both)[0].description).toContain("both b and a of the old");
   expect(compare(aliased("c", "a", "b"), both)).toHaveLength(1);
