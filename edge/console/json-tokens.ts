@@ -18,19 +18,36 @@ const pattern =
 function tokensOf(text: string): readonly Token[] | null {
   if (!/^\s*[{[]/.test(text)) return null;
   const tokens: Token[] = [];
+  const closers: string[] = [];
   let end = 0;
   for (const [all, string, number, word, mark] of text.matchAll(pattern)) {
     const last = tokens.at(-1);
-    // "[1 2]" must not read as [12].
-    if (mark === undefined && last?.kind !== "mark") return null;
-    if (mark === ":" && last?.kind === "string")
-      tokens[tokens.length - 1] = { ...last, kind: "name" };
-    const kind = string ? "string" : number ? "number" : word ? "word" : "mark";
-    tokens.push({ kind, text: string ?? number ?? word ?? mark });
+    const wantsName = closers.at(-1) === "}" && last?.text !== ":";
+    const quoted = wantsName ? "name" : "string";
+    const kind = string ? quoted : number ? "number" : word ? "word" : "mark";
+    const token: Token = { kind, text: string ?? number ?? word ?? mark };
+    // "[1 2]" must not read as [12], nor "[12:30] done" as a list.
+    if (last !== undefined && !mayFollow(token, last, closers.at(-1))) return null;
+    if (opens(token)) closers.push(mark === "{" ? "}" : "]");
+    else if (closes(token)) closers.pop();
+    tokens.push(token);
     end += all.length;
   }
   return /^[ \t\r\n]*$/.test(text.slice(end)) ? tokens : null;
 }
+
+/** `closer`: of the innermost object or array; undefined: the outermost has ended. */
+function mayFollow(token: Token, last: Token, closer: string | undefined): boolean {
+  if (closer === undefined) return false;
+  if (last.kind === "name") return token.text === ":";
+  if (last.kind !== "mark" || closes(last)) return token.text === "," || token.text === closer;
+  if (token.text === closer) return opens(last);
+  if (closer === "}" && last.text !== ":") return token.kind === "name";
+  return token.kind !== "mark" || opens(token);
+}
+
+const opens = ({ text }: Token): boolean => text === "{" || text === "[";
+const closes = ({ text }: Token): boolean => text === "}" || text === "]";
 
 /** One line to skim, without the marks that colour and order make needless. A string that would read as something else
  *  keeps its quotes. */
@@ -61,15 +78,13 @@ export function linesOf(text: string): readonly (readonly Token[])[] {
   }
   const lines: Token[][] = [];
   let depth = 0;
-  let before = ",";
+  let before = plain(",");
   for (const token of tokens) {
-    const wasOpened = before === "{" || before === "[";
-    const closes = token.text === "}" || token.text === "]";
-    depth = Math.max(0, depth + Number(wasOpened) - Number(closes));
-    if (before === "," || wasOpened !== closes)
+    depth += Number(opens(before)) - Number(closes(token));
+    if (before.text === "," || opens(before) !== closes(token))
       lines.push([plain("  ".repeat(Math.min(depth, depthMax)))]);
     lines.at(-1)!.push(token.text === ":" ? { kind: "mark", text: ": " } : token);
-    before = token.text;
+    before = token;
   }
   return lines;
 }

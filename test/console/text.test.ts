@@ -43,6 +43,19 @@ test.each(["[INFO] it works", "[1 2]", "a;b\n c", "[".repeat(100_000)])(
   },
 );
 
+test.each([
+  "[12:30:45] done",
+  "[12:30]",
+  "[1] 5",
+  '{"a":1}\n{"a":2}',
+  "{,,}",
+  "{1:2}",
+  '["a":1]',
+  "[1}",
+])("%j is made of JSON's tokens, but is no JSON, and stays as it is", (text) => {
+  expect([laidOut(text), joined(summaryOf(text))]).toEqual([text, text]);
+});
+
 test("a summary tells a string from a number, and takes a cut value", () => {
   expect(joined(summaryOf('{"a":"1","b":1,"c":"x","d":"cu'))).toBe('a "1"  b 1  c x  d cu');
 });
