@@ -40,7 +40,7 @@ export function AccessList<T>({
   const { items = [] } = answer.value ?? {};
   const find = param("find").toLowerCase();
   const found = items.filter((row) =>
-    Object.values(row as object)
+    [keyOf(row), ...Object.values(row as object).filter((one) => typeof one === "string")]
       .join(" ")
       .toLowerCase()
       .includes(find),

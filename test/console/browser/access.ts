@@ -210,3 +210,17 @@ test("access: a phone shows that a key has expired", async () => {
   await admin.sees("tbody", "gone");
   expect(await admin.page.getByText("expired").isVisible()).toBe(true);
 });
+
+test("access: an ACL on a user names its principal, as the check of a token does", async () => {
+  await using shop = await startShop();
+  await using admin = await visit(shop, "access/acls?do=add");
+  await logIn(admin, shop.admin);
+  for (const [Name, text] of [
+    ["ann", 'on user "User:ann"'],
+    ["User:shop*", 'on users that begin with "User:shop"'],
+    ["*", "on every user"],
+  ]) {
+    await admin.enter({ User: "bob", Resource: "user", Name });
+    await admin.sees(".effect", text);
+  }
+});

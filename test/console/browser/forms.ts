@@ -302,3 +302,12 @@ test("a move's preview that got no answer is asked for again", async () => {
   await tab.click("Move offsets");
   await tab.sees(".effect", "g will read 1 record again.");
 });
+
+test("a quota is found by the words of its row, and Infinity is no limit to set", async () => {
+  await using broker = await startBroker();
+  await ask(broker, "PATCH /v1/quotas", { user: null, rates: { consumer_byte_rate: 5 } });
+  await using tab = await visit(broker, "access/quotas?find=each+user");
+  await tab.click("Change");
+  await tab.enter({ "Read, bytes/s": "Infinity" });
+  await tab.sees(".effect", "limits as numbers");
+});

@@ -91,6 +91,13 @@ function patternOf(name: string): Partial<Acl> {
   return name.endsWith("*") ? { name: name.slice(0, -1), patternType: "prefixed" } : { name };
 }
 
+/** A user is checked by its principal: a rule on "ann" would match nobody. */
+function resourceName({ resourceType, name }: Pick<Acl, "resourceType" | "name">): string {
+  const typed = name.trim();
+  if (resourceType !== "user" || typed === "" || typed === "*") return typed;
+  return `User:${userName(typed)}`;
+}
+
 function faultOf(topic: string): string | null {
   if (topic === "" || canMatchTopic(topic)) return null;
   return `No topic can match "${topic}". Give one name, a prefix with * at its end, or *.`;
@@ -110,7 +117,7 @@ function AddAcl() {
   const isCluster = fields.resourceType === "cluster";
   const acl: Acl = {
     ...fields,
-    ...patternOf(fields.name.trim()),
+    ...patternOf(resourceName(fields)),
     ...(isCluster && { patternType: "literal", name: "kafka-cluster" }),
     principal: `User:${userName(user.trim())}`,
     operation: possible.includes(fields.operation) ? fields.operation : possible[0],

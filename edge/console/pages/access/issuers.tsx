@@ -132,7 +132,8 @@ function AddProvider() {
     audience: "",
     claim: "sub",
   });
-  const body = Object.fromEntries(Object.entries(fields).filter(([, text]) => text !== ""));
+  const trimmed = Object.entries(fields).map(([name, text]) => [name, text.trim()]);
+  const body = Object.fromEntries(trimmed.filter(([, text]) => text !== ""));
   return (
     <ActionDialog
       title="Add provider"

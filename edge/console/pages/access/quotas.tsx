@@ -64,7 +64,8 @@ function SetQuota({ old }: { readonly old?: Quota }) {
     ...old,
     rates,
   };
-  const isComplete = whose(body) !== "" && given.length > 0 && !Object.values(rates).includes(NaN);
+  const areNumbers = Object.values(rates).every((rate) => Number.isFinite(rate ?? 0));
+  const isComplete = whose(body) !== "" && given.length > 0 && areNumbers;
   // A new one may name somebody who has a quota already, whose other limits the reader does not see here.
   const [blank, others] = old ? ["No limit", ""] : ["Unchanged", " Any other limits stay."];
   return (
