@@ -84,7 +84,11 @@ function cutOffOrThrow(run: PhaseRun, fault: unknown): null {
 interface Page {
   readonly records: readonly { readonly value?: string | null; readonly valueBase64?: string }[];
   readonly cursor: string;
-  readonly partitions: readonly { readonly nextOffset: number; readonly highWatermark: number }[];
+  readonly partitions: readonly {
+    readonly nextOffset: number;
+    readonly highWatermark: number;
+    readonly lastStableOffset?: number;
+  }[];
 }
 
 async function read(run: PhaseRun): Promise<void> {
@@ -103,7 +107,9 @@ async function read(run: PhaseRun): Promise<void> {
       throw new Failure("There are no records to read: let the bench write too, or name a --topic");
     const ms = world.monotonic() - began;
     run.count({ records: page.records.length, bytes: bytesOf(page), ms });
-    const behind = page.partitions.some((one) => one.nextOffset < one.highWatermark);
+    const behind = page.partitions.some(
+      (one) => one.nextOffset < (one.lastStableOffset ?? one.highWatermark),
+    );
     from = behind ? `cursor=${page.cursor}` : "from=earliest";
   }
 }

@@ -4,7 +4,7 @@
 // not taken for the node's.
 
 import { version } from "../version.ts";
-import type { BenchPlan } from "./bench-plan.ts";
+import { writes, type BenchPlan } from "./bench-plan.ts";
 import type { PhaseFigures } from "./bench-run.ts";
 import { gapMsMin } from "./gap-meter.ts";
 
@@ -47,12 +47,16 @@ const meanings = {
 export function benchTable(result: BenchResult): string {
   const { plan, phases, topic, url, nodeVersion } = result;
   const { recordBytes, batch, inFlight } = plan;
+  const values = writes(plan) ? `: values of ${recordBytes} bytes` : "";
+  const load = plan.phases.includes("write")
+    ? `${values}, ${batch} a request, ${inFlight} requests in flight`
+    : values;
   const notes = phases.flatMap(({ phase, missing, stoppedBy }) => [
     ...(missing === 0 ? [] : [`${phase}: ${missing} records did not come within 2 s`]),
     ...(stoppedBy === null ? [] : [`${phase} ended early: ${stoppedBy}`]),
   ]);
   return [
-    `Rivulet ${nodeVersion ?? "?"} at ${url}, topic ${topic}: values of ${recordBytes} bytes, ${batch} a request, ${inFlight} requests in flight`,
+    `Rivulet ${nodeVersion ?? "?"} at ${url}, topic ${topic}${load}`,
     "",
     ...alignedRows(phases),
     "",

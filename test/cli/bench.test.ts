@@ -3,9 +3,10 @@
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { startBroker, type TestBroker } from "../../src/testing/index.ts";
+import { startBroker, startCluster, type TestBroker } from "../../src/testing/index.ts";
 import { systemWorld } from "../../src/world.ts";
 import { startGapMeter } from "../../src/cli/gap-meter.ts";
+import { Writer } from "../transactions/writer.ts";
 import { runLine } from "./memory-terminal.ts";
 
 let broker: TestBroker;
@@ -67,6 +68,18 @@ describe("rivulet bench", () => {
     expect((await bench("--topic orders --only tail --yes --duration 1s")).code).toBe(0);
     expect((await broker.read("orders")).length).toBeGreaterThan(1);
     await broker.fetch("/v1/topics/orders", { method: "DELETE" });
+  });
+
+  test("reads from the start again at an open transaction", async () => {
+    await using cluster = await startCluster({ nodes: 1 });
+    await cluster.send("t", { value: "before" });
+    const { broker: own } = cluster.node(1).running!;
+    const writer = new Writer((ask) => ask(own), { transactionalId: "w", version: 2 });
+    await writer.init();
+    await writer.send("open");
+    const { out } = await bench(`--topic t --only read --duration 1s --url ${cluster.url}`);
+    expect(out).not.toMatch(/^ {2}read +[01] /m);
+    expect(out).toContain("topic t\n");
   });
 
   test("deletes a named topic that it made", async () => {
