@@ -101,6 +101,7 @@ const samples = {
       properties: {
         "order-id": { type: ["integer", "null"] },
         next: { $ref: "#" },
+        note: { type: "string", nullable: true },
         state: { type: "string", enum: ["new", 'a"b'] },
         point: {
           type: "array",
@@ -132,6 +133,7 @@ const samples = {
       {
         "order-id": 1,
         next: { "order-id": null },
+        note: null,
         state: 'a"b',
         point: [1],
         tree: { a: { b: 1 } },

@@ -225,6 +225,7 @@ function annotationsOf({ json, keywords, draft }: Site): Annotations {
   const id = draft === 4 ? json.id : json.$id;
   return {
     id: draft <= 7 && typeof id === "string" ? id : undefined,
+    isNullable: json.nullable === true && keywords.type !== undefined,
     title: keywords.title,
     description: keywords.description,
     default: "default" in keywords ? sortedText(keywords.default) : undefined,

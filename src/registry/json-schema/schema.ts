@@ -61,6 +61,8 @@ export type NodeOf<Kind extends Node["kind"]> = Extract<Node, { kind: Kind }>;
 export interface Annotations {
   /** Its `type`, `allOf` or `anyOf` is not in the text, but follows from other keywords. */
   readonly isImplied?: boolean;
+  /** OpenAPI's `nullable` beside a `type`: the codec takes null too, comparisons ignore it. */
+  readonly isNullable?: boolean;
   readonly id?: string;
   readonly title?: string;
   readonly description?: string;

@@ -37,6 +37,11 @@ function bodyOf(node: Node, module: Module): string {
 }
 
 function typeOf(node: Node, module: Module): string {
+  const type = shapeType(node, module);
+  return node.isNullable ? unionType([type, "null"]) : type;
+}
+
+function shapeType(node: Node, module: Module): string {
   module.limit.spend(10);
   switch (node.kind) {
     case "anything":
