@@ -14,7 +14,7 @@ export interface TestRecord {
   readonly value: string | null | undefined;
   readonly valueBase64?: string;
   readonly headers: readonly (readonly [string, unknown])[];
-  /** The value parsed as JSON. */
+  /** The value parsed as JSON; null for a tombstone. Throws SyntaxError for any other value. */
   json(): unknown;
 }
 
@@ -93,5 +93,10 @@ async function readPage(
 }
 
 function withJson(record: Omit<TestRecord, "json">): TestRecord {
-  return { ...record, json: () => JSON.parse(record.value ?? "null") as unknown };
+  const json = (): unknown => {
+    if (record.value === undefined)
+      throw new SyntaxError("Cannot parse the value as JSON: it is no UTF-8. See valueBase64");
+    return JSON.parse(record.value ?? "null");
+  };
+  return { ...record, json };
 }

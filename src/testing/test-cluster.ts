@@ -55,6 +55,7 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   const { nodes = 3, storage = "memory", settings = {}, regions = [], port = 0 } = options;
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > nodesMax)
     throw new RangeError(`A cluster in a test has 1 to ${nodesMax} nodes, wanted ${nodes}`);
+  checkRegions(nodes, options);
   const scratch = storage === "disk" ? mkdtempSync(join(tmpdir(), "rivulet-test-")) : null;
   const folder = typeof storage === "object" ? storage.dir : scratch;
   const network = new MemoryNetwork(systemWorld);
@@ -86,6 +87,26 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
     await cluster[Symbol.asyncDispose]();
     throw fault;
   }
+}
+
+/** An option that is ignored would let a test pass without the distance that it is about. */
+function checkRegions(nodes: number, { regions = [], roundTripMs = 0 }: TestClusterOptions): void {
+  if (regions.length > nodes)
+    throw new RangeError(`${regions.length} regions are given for ${nodes} nodes: set nodes too`);
+  if (roundTripMs === 0) return;
+  const places = [
+    ...new Set(Array.from({ length: nodes }, (_, i) => regions.at(i)?.split("/")[0])),
+  ];
+  const pairs = places.flatMap((a) => places.flatMap((b) => (a === b ? [] : `${a} ${b}`)));
+  if (pairs.length === 0)
+    throw new RangeError(
+      "roundTripMs sets regions apart, and all nodes are in one. Give regions, or use delay()",
+    );
+  const stray = Object.keys(roundTripMs).find((pair) => !pairs.includes(pair));
+  if (stray !== undefined)
+    throw new RangeError(
+      `roundTripMs takes pairs of regions, such as "${pairs[0]}", got "${stray}"`,
+    );
 }
 
 /** Nodes are named by their ids, from 1; what is asked of the cluster itself goes to the first node that runs. */

@@ -97,6 +97,14 @@ test("read() of a topic that is not there says so", async () => {
   expect(await broker.read("nowhere").catch((error: unknown) => String(error))).toContain("404");
 });
 
+test("json() does not give a value that is no text as a tombstone's null", async () => {
+  await using broker = await startBroker();
+  await broker.send("t", [{ value: new Uint8Array([255]) }, { key: "k", value: null }]);
+  const [bytes, tombstone] = await broker.read("t");
+  expect(() => bytes.json()).toThrow("no UTF-8");
+  expect(tombstone.json()).toBeNull();
+});
+
 test("settings reach the broker, and wrong ones stop the start", async () => {
   await using broker = await startBroker({ settings: { "num.partitions": "3" } });
   await broker.send("auto", { value: "x" });

@@ -4,7 +4,11 @@ import { describe, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { startCluster, type TestCluster } from "../../src/testing/index.ts";
+import {
+  startCluster,
+  type TestCluster,
+  type TestClusterOptions,
+} from "../../src/testing/index.ts";
 import { MemoryNetwork } from "../../src/transport/memory-network.ts";
 import { ownTmpdir } from "./own-tmpdir.ts";
 
@@ -159,6 +163,15 @@ describe("startCluster()", () => {
     expect(await words(wrong)).toContain("num.partitions");
     await using cluster = await startCluster({ nodes: 2 });
     expect(() => cluster.node(3)).toThrow("The cluster has nodes 1, 2, wanted 3");
+  });
+
+  test.each<[TestClusterOptions, string]>([
+    [{ regions: ["eu", "eu", "eu", "us"] }, "4 regions are given for 3 nodes"],
+    [{ roundTripMs: 80 }, "all nodes are in one"],
+    [{ regions: ["eu/a", "eu/b", "eu/c"], roundTripMs: 80 }, "all nodes are in one"],
+    [{ regions: ["eu", "us", "us"], roundTripMs: { "eu-us": 80 } }, 'such as "eu us", got "eu-us"'],
+  ])("refuses %j, which would be ignored", async (options, why) => {
+    expect(await words(startCluster(options))).toContain(why);
   });
 
   test("leaves no folder of its own behind, and keeps one that it was given", async () => {
