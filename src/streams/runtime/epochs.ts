@@ -149,7 +149,7 @@ export class Epochs {
     if (this.#lastInputAt === null || this.#marks?.isAnyBusy) this.#lastInputAt = world.monotonic();
     if (this.inputs.partitions.every(({ head }) => head === undefined))
       this.#advance(world.monotonic());
-    if (this.#failedAt !== undefined && !this.inputs.hasSuspects) {
+    if (this.#failedAt !== undefined && this.#isAsFarAgain(gathered)) {
       this.#catchUp(this.#failedAt.clockTimes);
       this.#failedAt = undefined;
     }
@@ -216,6 +216,12 @@ export class Epochs {
     times.forEach((time, stage) => {
       if (time >= 0) byTime(() => this.#topology.advance(time, stage));
     });
+  }
+
+  /** Also behind the record that was found, its epoch's only one: a partition out of reach may still lack offsets without records. */
+  #isAsFarAgain({ last }: Gathered): boolean {
+    const isFound = last !== undefined && this.#options.knownFailure?.(last) !== undefined;
+    return isFound || !this.inputs.hasSuspects;
   }
 
   /** Time passes again as it did in what has failed. Else, if that was the cause, record after record would be blamed for it. */

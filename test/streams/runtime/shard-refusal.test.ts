@@ -1,7 +1,10 @@
 // The search for a record whose result is refused, among the marks that shards send anew at each start, and other new input.
 
 import { expect, test } from "bun:test";
+import { MemoryStore } from "../../../src/dataflow/store/memory.ts";
 import { app } from "../../../src/streams/index.ts";
+import { Epochs } from "../../../src/streams/runtime/epochs.ts";
+import { systemWorld } from "../../../src/world.ts";
 import { readAll, Rig, until, type Network } from "./rig.ts";
 
 const tooLarge = crypto.getRandomValues(new Uint8Array(30_000)).toBase64();
@@ -68,4 +71,37 @@ test.each([
   const { reports } = rig.run({ graph: bank.graph, shards: 2, onError: "skip", network });
   await until("the record to be left out", () => reports.some(({ failed }) => failed > 0));
   expect(commits).toBeLessThan(30);
+});
+
+test("time passes again behind the record that was found, though another partition is not as far as it was", async () => {
+  await using rig = await Rig.start();
+  await rig.client.admin.ensureTopic("in", { partitions: 2 });
+  const now = Date.now();
+  const record = { key: "a", value: 1, timestamp: now, partition: 0 };
+  await rig.broker.send("in", [record, record]);
+  const bank = app("bank");
+  bank.stream("in").groupByKey().window({ size: 10, grace: 0 }).count().suppress().to("out");
+  const reading = new AbortController();
+  using _ = { [Symbol.dispose]: () => reading.abort() };
+  const epochs = new Epochs({
+    graph: bank.graph,
+    client: rig.client,
+    world: systemWorld,
+    signal: reading.signal,
+    warn: () => undefined,
+    shard: 0,
+    shards: 1,
+    store: new MemoryStore(),
+    start: { inputs: {} },
+    // As behind an aborted transaction in a partition that is out of reach now.
+    failedAt: {
+      positions: { in: { topicId: "", offsets: [2, 2], times: [now, -1] } },
+      clockTimes: [now + 100, now + 100],
+    },
+    knownFailure: ({ offset }) => (offset === 1 ? new Error("refused") : undefined),
+    onFailure: () => [],
+  });
+  await epochs.open();
+  for (let taken = 0; taken < 2;) taken += (await epochs.gather(1, reading.signal)).count;
+  expect(epochs.end().outputs).toMatchObject([{ topic: "out" }]);
 });
