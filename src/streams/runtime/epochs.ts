@@ -68,11 +68,12 @@ export class Epochs {
   readonly #topology: Topology;
   readonly #marks: ShardMarks | null;
   readonly #isTimed: boolean;
+  readonly #timedTopics: ReadonlySet<string>;
   #bytes = 0;
   #putAside: OutputRecord[] = [];
   /** Until the inputs are as far again. */
   #failedAt: Reached | undefined;
-  /** Of a source, at any shard: what shards send each other also comes of time passing. Monotonic; null: in this gather(). */
+  /** Of a source that moves stream time, at any shard: other input would keep it still for good. Monotonic; null: in this gather(). */
   #lastInputAt: number | null;
 
   constructor(options: EpochsOptions) {
@@ -111,6 +112,7 @@ export class Epochs {
       },
     });
     this.#isTimed = needsStreamTime && time !== "highest";
+    this.#timedTopics = new Set(timedTopics);
     const through = repartitionTopic === undefined ? [] : graph.repartitions.map(repartitionTopic);
     this.#marks =
       through.length > 0
@@ -185,7 +187,7 @@ export class Epochs {
         if (stop !== undefined) return { count, last, stop };
       }
       partition.take(now);
-      if (!this.#marks?.isBetweenShards(record)) this.#lastInputAt = null;
+      if (this.#timedTopics.has(record.topic)) this.#lastInputAt = null;
       [count, last] = [count + 1, record];
       if (world.monotonic() - now >= drainMsMax) break;
     }

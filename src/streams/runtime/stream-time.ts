@@ -67,10 +67,6 @@ export class ShardMarks {
     return !lowestOf(first).isIdle;
   }
 
-  isBetweenShards({ topic }: TimedRecord): boolean {
-    return this.#heard.has(topic);
-  }
-
   /** True: the record was a mark, and no change. */
   hear(record: TimedRecord): boolean {
     const { topic, headers } = record;

@@ -1,8 +1,10 @@
 import { expect, test } from "bun:test";
 import type { Client } from "../../../edge/client/client.ts";
 import { Graph } from "../../../src/dataflow/graph.ts";
+import { app } from "../../../src/streams/index.ts";
 import { Inputs } from "../../../src/streams/runtime/inputs.ts";
 import { systemWorld } from "../../../src/world.ts";
+import { dealtWith, readAll, Rig } from "./rig.ts";
 
 const record = { partition: 0, offset: 0, timestamp: 7, headers: [], toJSON: () => ({}) };
 const empty = { partition: 1, nextOffset: 0, highWatermark: 0 };
@@ -76,4 +78,23 @@ test("beside a busy partition, an idle one keeps stream time a second behind", a
   }
   expect(times).toEqual([-1, -1, 5_000, 5_500]);
   expect(one.inputs.mark(7_500)).toEqual({ time: 6_500, isIdle: true });
+});
+
+test('with idle: "advance" the last window closes though a global table keeps changing', async () => {
+  await using rig = await Rig.start();
+  await rig.broker.createTopic("rates");
+  await rig.broker.send("in", { key: "a", value: 1 });
+  const bank = app("bank");
+  bank.stream("in").groupByKey().window({ size: 10, grace: 0 }).count().suppress().to("out");
+  bank.globalTable("rates");
+  let now = 0;
+  const world = { ...systemWorld, monotonic: () => now };
+  const task = rig.run({ graph: bank.graph, world, idle: "advance" });
+  await dealtWith(task, 1);
+  for (let rate = 1; rate <= 10; rate++) {
+    now += 400;
+    await rig.broker.send("rates", { key: "a", value: rate });
+    await dealtWith(task, 1 + rate);
+  }
+  expect(await readAll(rig.client, "out")).toHaveLength(1);
 });
