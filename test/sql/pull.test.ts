@@ -98,6 +98,7 @@ describe("a pull query", () => {
     ["SELECT id FROM many ORDER BY -id LIMIT 2 OFFSET 4500", [[1_499], [1_498]]],
     ["SELECT COUNT(*) FROM many a JOIN many b ON b.id = a.id + 1", [[5_999]]],
     ["SELECT id FROM wide WHERE text <> ''", [[1]]],
+    ["SELECT SQRT(-id) IN (SELECT SQRT(-id) FROM wide) FROM wide", [[false]]],
     ["SELECT TRANSFORM(ARRAY[5], id => id + 1), id + 1 FROM wide GROUP BY id + 1", [[[6], 2]]],
     ["SELECT TRANSFORM(ARRAY[5], n => n + SUM(id)) FROM wide", [[[6]]]],
     ["SELECT TRANSFORM(ARRAY[5], id => id + (SELECT MAX(id) FROM wide)) FROM wide", [[[6]]]],

@@ -59,7 +59,9 @@ export function subquerySlot(
     type: BOOLEAN,
     read() {
       const value = operand.evaluate(frame.row);
-      return value !== null && (members()?.has(identity(ofOperand(value))) ?? false);
+      // A Set has NaN, though it equals nothing.
+      if (value === null || Number.isNaN(value)) return false;
+      return members()?.has(identity(ofOperand(value))) ?? false;
     },
   };
 }
