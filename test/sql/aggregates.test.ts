@@ -93,6 +93,14 @@ test("a sum that outgrows its type fails, and does not pass over the row", () =>
   expect(() => folded(aggregateOf("SUM(CAST(n AS DECIMAL(2, 0)))"), [60, 60])).toThrow("overflow");
 });
 
+test("HISTOGRAM adds up NULL and 'null', which formats write as one key", () => {
+  const aggregate = aggregateOf("HISTOGRAM(CASE n WHEN 1 THEN 'null' WHEN 2 THEN 'a' END)");
+  const state = folded(aggregate, [0, 2, 1, 0]);
+  expect(textOf(aggregate.result(state), aggregate.type)).toBe("{a=1, null=3}");
+  const rest = folded(aggregate, [1], aggregate.remove, state);
+  expect(textOf(aggregate.result(rest), aggregate.type)).toBe("{null=2, a=1}");
+});
+
 test("COUNT_DISTINCT is exact at first, and then within 3%", () => {
   const aggregate = aggregateOf("COUNT(DISTINCT n)");
   let state = aggregate.init();

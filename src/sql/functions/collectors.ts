@@ -34,7 +34,7 @@ export const collectors = [
     byOffset("first"),
   ),
   aggregate("HISTOGRAM", "How often each of the first 1,000 distinct values came.", {
-    "value STRING -> MAP<STRING, BIGINT>": { make: ({ types }) => tally(types[0], 1_000) },
+    "value STRING -> MAP<STRING, BIGINT>": { make: histogram },
   }),
   aggregate(
     "LATEST_BY_OFFSET",
@@ -112,6 +112,19 @@ function tally(type: SqlType, limit: number): Fold<Counts> {
     remove: (counts, [value]) => changed(counts, [value, -1]),
     merge: (one, other) => other.reduce(changed, one),
     result: (counts) => counts,
+  };
+}
+
+/** Every format writes a null key as 'null'. Beside that text, a reader would keep only one of the two counts. */
+function histogram({ types }: Site): Fold<Counts> {
+  const fold = tally(types[0], 1_000);
+  return {
+    ...fold,
+    result(counts) {
+      const nulls = counts.find(([value]) => value === null);
+      if (nulls === undefined || !counts.some(([value]) => value === "null")) return counts;
+      return fold.merge(counts.toSpliced(counts.indexOf(nulls), 1), [["null", nulls[1]]]);
+    },
   };
 }
 
