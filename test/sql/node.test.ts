@@ -112,6 +112,16 @@ test("a query is paused, resumed and dropped; its name then starts from nothing,
   ]);
 }, 120_000);
 
+test("replacing a paused query says that it runs again", async () => {
+  await using broker = await startBroker();
+  const sql = sqlAt(broker.url);
+  const replacing = revenue.replace("CREATE", "CREATE OR REPLACE");
+  await sql.rows(`${orders} ${revenue} PAUSE ALL; ${insert("'ann', 5")}`);
+  const answer = await (await sql.post({ sql: `${replacing} ${replacing}` })).text();
+  expect(answer.match(/CTAS_REVENUE_\d+ was paused, and is resumed/g)).toHaveLength(1);
+  await sql.until("SELECT total FROM revenue", [[5]]);
+}, 120_000);
+
 test("a query that fails stops no other, and a record that cannot be read is told of", async () => {
   await using broker = await startBroker();
   const sql = sqlAt(broker.url);

@@ -270,10 +270,11 @@ export class Script {
       let done: Done | undefined;
       if (answer.type === "planned") await this.#allow(answer.plan);
       else if (answer.type === "prepared") {
+        const resumed = this.#resumedBy(answer.plan);
         if (!(await this.#commit(answer.plan.changes))) return;
         turn?.[Symbol.dispose]();
         const spared = await this.#sparedTopicsOf(answer.plan);
-        const notes = spared + (await this.#startsOf(answer.plan));
+        const notes = spared + resumed + (await this.#startsOf(answer.plan));
         done = { ...answer.done, message: `${answer.done.message}${notes}` };
         if (spared !== "") {
           // Asked for its next answer, this Worker would delete them.
@@ -348,6 +349,17 @@ export class Script {
       return user && `. The topic ${topic} was not deleted: ${printName(user.name)} uses it by now`;
     });
     return sentences.join("");
+  }
+
+  /** Before the commit: a sentence for each paused query that it replaces. */
+  #resumedBy({ changes }: ChangePlan): string {
+    const put = changes.filter(({ of, value }) => of === "queries" && value !== null);
+    return this.#stored.queries
+      .filter(
+        ({ config, target }) => target === "paused" && put.some(({ name }) => name === config.id),
+      )
+      .map(({ config }) => `. ${config.id} was paused, and is resumed`)
+      .join("");
   }
 
   /** A sentence for each new query that does not run. */
