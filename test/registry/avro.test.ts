@@ -58,7 +58,7 @@ const validateBoth = (one: unknown, other: unknown, root: unknown = ["A", "B"]) 
 test.each(["float", "double"])("a text as the default of a %s must be a number to Java", (type) => {
   const validating = (text: string) => () =>
     validate({ ...avroRecord("R", {}), fields: [{ name: "n", type, default: text }] });
-  for (const text of ["", "null", "nan", "0,5"]) expect(validating(text)).toThrow("field n");
+  for (const text of ["", "null", "nan", "0,5"]) expect(validating(text)).toThrow("field n of R");
   for (const text of ["0", " 1.5 ", "1f", ".5e3D", "NaN", "-Infinity"]) validating(text)();
 });
 

@@ -76,7 +76,7 @@ function checkFloatTexts({ named }: AvroSchema): void {
       const isFloat = type.kind === "float" || type.kind === "double";
       if (isFloat && typeof text === "string" && !javaDouble.test(text))
         throw new InvalidSchema(
-          `Invalid default for field ${name}: it must be a number, got ${shown(text)}`,
+          `Invalid default for field ${name} of ${record.name}: it must be a number, got ${shown(text)}`,
         );
     }
 }
