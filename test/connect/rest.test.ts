@@ -77,6 +77,13 @@ test.concurrent("a source is created, stopped, rewound, resumed and deleted", as
   });
 });
 
+test.concurrent("a misspelt initial_state starts no connector", async () => {
+  const body = { name: "early", config: counter("early"), initialState: "STOPPED" };
+  const { status, text } = await ask("POST /connectors", body);
+  expect([status, text]).toEqual([400, expect.stringContaining("initial_state")]);
+  expect((await ask("GET /connectors/early")).status).toBe(404);
+});
+
 test.concurrent("all that is wrong with a configuration is told at once", async () => {
   const config = { name: "x", "connector.class": "counter", until: "many", transforms: "a" };
   const { json } = await ask("POST /connectors", { name: "x", config });

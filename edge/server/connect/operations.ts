@@ -8,6 +8,7 @@ import { Fault } from "../../../src/errors.ts";
 import type { Target } from "../../../src/jobs/job.ts";
 import { isObject } from "../../../src/parsed-json.ts";
 import { version } from "../../../src/version.ts";
+import { unknownName } from "../validate.ts";
 import type { Line, Reply, Request } from "./request.ts";
 
 type Call = Request & { readonly connectors: ConnectorAdmin };
@@ -89,7 +90,12 @@ async function list(call: Call): Promise<Reply> {
 
 async function create(call: Call): Promise<Reply> {
   const body = Object(await call.body()) as Record<string, unknown>;
-  const { name, initial_state: state = "RUNNING" } = settingsIn({ ...body, config: null });
+  const given = settingsIn({ ...body, config: null });
+  const { name, initial_state: state = "RUNNING" } = given;
+  // With a misspelt initial_state it would run before its offsets are set. Who copies a connector sends its type back.
+  const known = ["name", "config", "initial_state", "type"];
+  const unknown = Object.keys(given).find((member) => !known.includes(member));
+  if (unknown !== undefined) throw invalid(unknownName("field", unknown, known));
   const target = (["running", "paused", "stopped"] as const).find(
     (to) => to === state.toLowerCase(),
   );
