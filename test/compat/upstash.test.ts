@@ -119,6 +119,11 @@ test("a fetch lets others have turns between pages of aborted records", async ()
   expect(inTurnMax).toBe(1);
 }, 30_000);
 
+test("a header without a key is refused", async () => {
+  const answer = await post("/produce/e", { value: "x", headers: [{ name: "trace", value: "1" }] });
+  expect(answer).toMatchObject([400, { error: expect.stringContaining("must have a key") }]);
+});
+
 test("too many headers are refused before any is read", async () => {
   const [status, body] = await post("/produce/e", { value: "x", headers: Array(1_001).fill(0) });
   expect([status, body]).toMatchObject([400, { error: expect.stringContaining("may have 1000") }]);

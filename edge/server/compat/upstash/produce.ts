@@ -56,7 +56,10 @@ async function produceFromBody({ http }: RestCall) {
     if (topic === "") throw new Fault("invalid_request", "A message must name its topic");
     if (!Object.hasOwn(sent as object, "value"))
       throw new Fault("invalid_request", "A message must have a value; null is a tombstone");
-    const pairs = headers.map(({ key = "", value = null }) => [key, value] as const);
+    const pairs = headers.map(({ key, value = null }) => {
+      if (key === undefined) throw new Fault("invalid_request", "A header must have a key");
+      return [key, value] as const;
+    });
     return { topic, record: newRecord({ ...parts, headers: pairs }) };
   });
   return http.json(200, await produce(http, messages));
