@@ -92,7 +92,7 @@ import {
   type RequestContext,
 } from "./request-context.ts";
 import { handleThrottled } from "./throttling.ts";
-import { refusedCondition, refusedDeleteBody } from "./unheeded.ts";
+import { refusedCondition, refusedBody } from "./unheeded.ts";
 import { userRoutes } from "./users.ts";
 import { viewRoutes } from "./views.ts";
 import { webhookRoutes } from "./webhook-routes.ts";
@@ -442,9 +442,9 @@ function runIfMeant(call: RouteContext): Answering {
   if (refused !== null) return call.refuse(refused);
   const { method, bodies } = call.route;
   const hasStrayBody =
-    method === "DELETE" && bodies === undefined && call.context.request.body !== null;
+    method !== "GET" && bodies === undefined && call.context.request.body !== null;
   if (!hasStrayBody) return runInTurn(call);
-  return refusedDeleteBody(call).then((why) => (why === null ? runInTurn(call) : call.refuse(why)));
+  return refusedBody(call).then((why) => (why === null ? runInTurn(call) : call.refuse(why)));
 }
 
 function runInTurn(call: RouteContext): Answering {

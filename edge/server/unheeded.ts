@@ -1,4 +1,4 @@
-// What a sender may add to hold a change back, and no route looks at: HTTP's conditions, and the body of a DELETE.
+// What a sender may add to hold a change back, and no route looks at: HTTP's conditions, and a body where none is taken.
 //
 // Promise: such a request is refused, because it would destroy more than was meant.
 
@@ -27,11 +27,11 @@ export function refusedCondition({
 
 const strayBody = refuse(
   "invalid_request",
-  "A DELETE takes no body: its path and query alone say what goes; nothing was deleted",
+  "This route takes no body: its path and query alone say what is done; nothing was changed",
 );
 
-/** Reads the body of a DELETE: behind a proxy, one that is announced may be empty. */
-export async function refusedDeleteBody(call: RouteContext): Promise<Refusal | null> {
+/** For a route that takes none. Reads it: behind a proxy, one that is announced may be empty. */
+export async function refusedBody(call: RouteContext): Promise<Refusal | null> {
   const { request, headers } = call.context;
   // Clients name a Content-Type for every request, with a body or without.
   if (request.body === null) return null;

@@ -53,6 +53,17 @@ test.each(["token", "expected"])(
   },
 );
 
+const raise = (text: string) => ask("/v1/transactions/fences/f", { method: "POST", body: text });
+
+test("a POST that takes no body refuses one, which may hold a condition", async () => {
+  const refused = await raise('{"expected":7}');
+  expect([refused.status, await refused.text()]).toEqual([
+    400,
+    expect.stringContaining("takes no body"),
+  ]);
+  expect((await raise("{}")).status).toBe(200);
+});
+
 test("other products' deletions of many things take no body either", async () => {
   const clusters = "/compat/rest-proxy/v3/clusters";
   const { data } = (await (await ask(clusters, { method: "GET" })).json()) as {

@@ -10,7 +10,7 @@ import { respond } from "../response-headers.ts";
 import type { RouteContext } from "../route-context.ts";
 import type { Method, Route } from "../route.ts";
 import type { Services } from "../services.ts";
-import { refusedDeleteBody } from "../unheeded.ts";
+import { refusedBody } from "../unheeded.ts";
 import { withConnectors } from "./admin.ts";
 import { operations } from "./operations.ts";
 import { connectPath } from "./path.ts";
@@ -31,7 +31,7 @@ const table = operations.map(([line, right, handle]) => {
     bodies: { "application/json": null },
     async handle(http) {
       // With the body of a PATCH, which names some offsets, a DELETE would reset all.
-      if (method === "DELETE" && path.endsWith("/offsets")) granted(await refusedDeleteBody(http));
+      if (method === "DELETE" && path.endsWith("/offsets")) granted(await refusedBody(http));
       const request = requestOf(http, pattern);
       const reply = await withConnectors(http, (connectors) => handle({ ...request, connectors }));
       return answer(http.context, reply);

@@ -15,7 +15,7 @@ import type { RouteContext } from "../../../route-context.ts";
 import { listUpTo, placesMax, smallBody } from "../../kafka-rest/json-body.ts";
 import type { Operation, RestCall } from "../../kafka-rest/operation.ts";
 import { clusterPath, empty, list, required, Resources } from "./resources.ts";
-import { refusedDeleteBody } from "../../../unheeded.ts";
+import { refusedBody } from "../../../unheeded.ts";
 
 export const aclOperations: readonly Operation[] = [
   [`GET ${clusterPath}/acls`, "describe", "cluster", searchAcls],
@@ -112,7 +112,7 @@ async function createAcls({ http }: RestCall) {
 }
 
 async function deleteAcls({ http, query }: RestCall) {
-  granted(await refusedDeleteBody(http));
+  granted(await refusedBody(http));
   for (const name of enumerated) required(query.get(name) || undefined, name);
   const unknown = [...query.keys()].find((name) => !Object.hasOwn(readers, name));
   if (unknown !== undefined) fail("bad_request", `Cannot delete ACLs: ${unknown} is no filter`);
