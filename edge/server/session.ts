@@ -42,7 +42,7 @@ export function wantsMore(
 function lacksMetadata(services: Services, call: RouteContext | Refusal): boolean {
   if ("ok" in call) return call.code === "unknown_topic_id";
   const { topic, partition, consistency, route } = call;
-  if (consistency === "linearizable" && showsMetadata(route)) return true;
+  if (showsMetadata(route) && (consistency === "linearizable" || isOverBound(call))) return true;
   if (topic === "") return false;
   if (readsLogs(route) && namesUnknown(services, cursorOf(call))) return true;
   if (consistency === "local") return false;
@@ -51,6 +51,12 @@ function lacksMetadata(services: Services, call: RouteContext | Refusal): boolea
   if (view === null) return route.action !== "write";
   if (!readsLogs(route)) return partition >= view.partitions;
   return partitionsOf(call).some((one) => one >= view.partitions);
+}
+
+/** Of a description or a list. A read of the logs counts the metadata's age with theirs. */
+function isOverBound({ route, ageMsMax, services }: RouteContext): boolean {
+  if (ageMsMax === undefined || readsLogs(route)) return false;
+  return services.broker.cluster.metadataAgeMs() > ageMsMax;
 }
 
 /** The cursor has a topic or a partition that this node may not have heard of yet. */

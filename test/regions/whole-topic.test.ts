@@ -53,6 +53,21 @@ test("in a cut only reads that name their partitions are fresh", async () => {
   expect((await ask(3, `${topic}/records`)).status).toBe(200);
 });
 
+test("a description is no older than its bound", async () => {
+  const { ask, cluster, world, grow } = await openWithTopicAt(3);
+  await ask(3, topic, at("bounded=1s"));
+  await world.run(1_000);
+  expect(await ask(3, topic, at("bounded=1s"))).toMatchObject({ status: 200, trips: 0 });
+  cluster.network.cutOff("ap");
+  await world.run(4_000);
+  await grow();
+  await world.run(4_000);
+  for (const line of [topic, `${topic}/configs`, `${topic}/partitions`, "GET /v1/topics"]) {
+    expect([line, (await ask(3, line, at("bounded=1s"))).status]).toEqual([line, 503]);
+    expect([line, (await ask(3, line, at("bounded=1m"))).status]).toEqual([line, 200]);
+  }
+});
+
 test.each([
   ["", "linearizable"],
   ["?last=1", "linearizable"],
