@@ -27,6 +27,21 @@ test("validateOnly refuses partitions beyond the cluster's limit, as the real re
   ).toMatchObject({ results: [{ errorCode: 37 }] });
 });
 
+test("counts that contradict a new topic's assignment are refused", async () => {
+  await using broker = await startBroker();
+  await using client = await WireClient.connect(broker.kafka);
+  const assignments = [{ partitionIndex: 0, brokerIds: [1] }];
+  const topics = [
+    { name: "a", numPartitions: 5, replicationFactor: -1, assignments, configs: [] },
+    { name: "b", numPartitions: -1, replicationFactor: 3, assignments, configs: [] },
+    { name: "c", numPartitions: 1, replicationFactor: 1, assignments, configs: [] },
+  ];
+  const body = { topics, timeoutMs: 1_000, validateOnly: true };
+  expect(await client.ask({ name: "CreateTopics", version: 4, body })).toMatchObject({
+    topics: [{ errorCode: 42 }, { errorCode: 42 }, { errorCode: 0 }],
+  });
+});
+
 test("validateOnly refuses a config that this node cannot serve, and changes nothing", async () => {
   await using broker = await startBroker();
   await broker.createTopic("a");

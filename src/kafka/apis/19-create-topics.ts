@@ -114,6 +114,16 @@ function newTopic(wish: Wish): NewTopic | { readonly error: number; readonly det
   const unset = configs.find(({ value }) => value === null);
   if (unset !== undefined)
     return { error: errorCodes.invalidConfig, detail: `Config ${unset.name} needs a value` };
+  // The assignment would win: one replica, say, where three were asked for.
+  const isContradicted = assignments.some(
+    ({ brokerIds }) =>
+      ![-1, assignments.length].includes(numPartitions) ||
+      ![-1, brokerIds.length].includes(replicationFactor),
+  );
+  if (isContradicted) {
+    const detail = `With an assignment both counts must be -1, got ${numPartitions} for partitions and ${replicationFactor} for replicas`;
+    return { error: errorCodes.invalidRequest, detail };
+  }
   return {
     name,
     ...(numPartitions === -1 ? {} : { partitions: numPartitions }),
