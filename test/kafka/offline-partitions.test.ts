@@ -497,3 +497,19 @@ test("a node whose disk has failed names another one as the controller", async (
   await world.run(5_000);
   expect(await told()).toMatchObject([{ controllerId: 3 }, { controllerId: 3 }]);
 }, 30_000);
+
+test("DescribeCluster names a node that is down as fenced, if it is asked to", async () => {
+  const { cluster, services } = await atFirstNode({ advertise: gateway });
+  const nodes = services.broker.cluster.nodes();
+  spyOn(services.broker.cluster, "nodes").mockReturnValue(
+    nodes.map((one) => ({ ...one, kafka: "k:9092", state: one.nodeId === 2 ? "down" : "up" })),
+  );
+  const told = (includeFencedBrokers: boolean) => {
+    const request = { endpointType: 1, includeFencedBrokers };
+    return cluster.until(ask(services, { name: "DescribeCluster", version: 2, request }));
+  };
+  expect(await told(false)).toMatchObject({ brokers: [{ brokerId: 1 }, { brokerId: 3 }] });
+  expect(await told(true)).toMatchObject({
+    brokers: [{ isFenced: false }, { brokerId: 2, isFenced: true }, { isFenced: false }],
+  });
+});

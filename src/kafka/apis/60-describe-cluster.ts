@@ -32,13 +32,17 @@ export const describeCluster = api({
     }),
     clusterAuthorizedOperations: int32({ default: -2147483648 }),
   },
-  handle: async ({ endpointType, includeClusterAuthorizedOperations }, call) => {
+  handle: async (
+    { endpointType, includeClusterAuthorizedOperations, includeFencedBrokers },
+    call,
+  ) => {
     const { services, reachedAt } = call;
     const { clusterId } = services.broker.status();
     // 2 asks for the controllers, which have no port of their own.
     if (endpointType !== 1)
       return { errorCode: errorCodes.mismatchedEndpointType, clusterId, endpointType, brokers: [] };
     const brokers = services.addresses.all(reachedAt);
+    const shown = services.addresses.all(reachedAt, { withAway: includeFencedBrokers });
     return {
       errorCode: 0,
       clusterId,
@@ -46,10 +50,10 @@ export const describeCluster = api({
         clusterAuthorizedOperations: authorizedOperations(theCluster, call),
       }),
       controllerId: services.addresses.controllerAmong(brokers),
-      brokers: brokers.map(({ nodeId: brokerId, ...address }) => ({
+      brokers: shown.map(({ nodeId: brokerId, ...address }) => ({
         brokerId,
         ...address,
-        isFenced: false,
+        isFenced: !brokers.some(({ nodeId }) => nodeId === brokerId),
       })),
     };
   },
