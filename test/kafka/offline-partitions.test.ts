@@ -513,3 +513,16 @@ test("DescribeCluster names a node that is down as fenced, if it is asked to", a
     brokers: [{ isFenced: false }, { brokerId: 2, isFenced: true }, { isFenced: false }],
   });
 });
+
+test("DescribeQuorum does not say that a dead voter has just fetched", async () => {
+  const { cluster, world, services } = await atFirstNode({ gateway });
+  cluster.node(3).crash();
+  await world.run(10_000);
+  const topics = [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }];
+  const asked = ask(services, { name: "DescribeQuorum", version: 1, request: { topics } });
+  const fresh = { lastCaughtUpTimestamp: expect.closeTo(world.now(), -4) };
+  const dead = { replicaId: 3, lastFetchTimestamp: -1, lastCaughtUpTimestamp: -1 };
+  expect(await cluster.until(asked)).toMatchObject({
+    topics: [{ partitions: [{ currentVoters: [fresh, fresh, dead] }] }],
+  });
+});

@@ -93,16 +93,19 @@ const unknown = {
 };
 
 /** Offsets are entries of the controller's log, which clients cannot read. */
-function quorumOf({ controller }: ClusterStatus, now: number) {
+function quorumOf({ controller, nodes }: ClusterStatus, now: number) {
   const { leader, term, lastIndex = 0, members } = controller;
+  // One that has died lacks nothing while the log rests. Tools go by these times before they restart another voter.
+  const heardAt = (id: number, lagMs: number): number =>
+    nodes.some(({ nodeId, state }) => nodeId === id && state === "down") ? -1 : now - lagMs;
   const told = members.map(({ nodeId, voter, lagEntries, lagMs }) => ({
     voter,
     state: {
       replicaId: nodeId,
       replicaDirectoryId: noUuid,
       logEndOffset: lastIndex - lagEntries + 1,
-      lastFetchTimestamp: now - lagMs,
-      lastCaughtUpTimestamp: now - lagMs,
+      lastFetchTimestamp: heardAt(nodeId, lagMs),
+      lastCaughtUpTimestamp: heardAt(nodeId, lagMs),
     },
   }));
   const statesOf = (isVoter: boolean) =>
