@@ -28,6 +28,19 @@ test("a new topic's Location has it, and the client still knows the topic", asyn
   expect(sessions.headers("/v1/topics/t/records")).not.toEqual({});
 });
 
+test("the registry's address in exported SQL has it", async () => {
+  const sql = "CREATE STREAM s (a INT) WITH (kafka_topic='s', partitions=1, value_format='AVRO');";
+  await (
+    await broker.fetch("/v1/sql", {
+      method: "POST",
+      body: JSON.stringify({ sql }),
+      headers: { "content-type": "application/json" },
+    })
+  ).text();
+  const exported = await broker.fetch("/v1/sql/export", { headers });
+  expect(await exported.text()).toContain("/log/compat/registry");
+}, 60_000);
+
 test("the node's own pages are still known by their origin", async () => {
   const answer = await broker.fetch("/v1/topics/own", {
     method: "PUT",

@@ -8,7 +8,7 @@ import { StoredCatalogue } from "../../../src/sql/server/stored-catalogue.ts";
 import type { HttpAnswer } from "../../http/message.ts";
 import { kafkaAddressOf } from "../kafka-address.ts";
 import { registryPath } from "../registry/path.ts";
-import { originOf } from "../request-context.ts";
+import { reachedAt } from "../request-context.ts";
 import { respond } from "../response-headers.ts";
 import type { RouteContext } from "../route-context.ts";
 import { refusalOfSql, ScriptCall } from "./script-call.ts";
@@ -34,7 +34,7 @@ export async function answerExport(call: RouteContext): Promise<HttpAnswer> {
       .flatMap((node) => kafkaAddressOf(call, node) ?? [])
       .map(addressText)
       .join();
-    const registry = originOf(call.context) + registryPath;
+    const registry = reachedAt(call.context) + registryPath;
     const question: ExportQuestion = { sources, to, kafka, registry };
     const texts = await Array.fromAsync(
       scriptCall.whileAllowed(jobs.transient<string>({ ...owner, kind: "sql" }, question, signal)),
