@@ -45,6 +45,9 @@ export const alterPartitionReassignments = api({
     const told = { allowReplicationFactorChange, responses: [] };
     if (!call.may("alter", theCluster))
       return { ...told, errorCode: errorCodes.clusterAuthorizationFailed };
+    // Old metadata would count other replicas, or none.
+    const caughtUp = allowReplicationFactorChange ? null : await services.broker.cluster.catchUp();
+    const behind = caughtUp?.ok === false ? errorFields(caughtUp) : null;
     const before = new Map<string, readonly ShownLeadership[]>();
     const isResized = ({ topic, partition, nodes }: WantedReplicas): boolean => {
       if (allowReplicationFactorChange || nodes === null) return false;
@@ -61,7 +64,10 @@ export const alterPartitionReassignments = api({
     );
     const outcomes = new Map<WantedReplicas, ReturnType<typeof errorFields>>();
     // Across topics: each portion may wait seconds for the controller or for a leader.
-    for (const some of portions(wanted.flat(), stepsPerTurn / stepsPerCall)) {
+    for (const some of portions(
+      behind === null ? wanted.flat() : [],
+      stepsPerTurn / stepsPerCall,
+    )) {
       await call.budget.spend(some.length * stepsPerCall);
       const fit = some.filter((one) => !isResized(one));
       const moved = await services.broker.cluster.reassign(fit);
@@ -71,7 +77,7 @@ export const alterPartitionReassignments = api({
       name: topics[at].name,
       partitions: await call.budget.map(wanted[at], (one) => ({
         partitionIndex: one.partition,
-        ...(outcomes.get(one) ?? resized),
+        ...(behind ?? outcomes.get(one) ?? resized),
       })),
     }));
     return { ...told, errorCode: 0, responses };

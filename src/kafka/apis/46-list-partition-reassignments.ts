@@ -1,10 +1,14 @@
 // Partitions whose replicas are on their way to other nodes.
 
 import { theCluster } from "../../authorize.ts";
+import { within } from "../../world.ts";
 import { errorCodes } from "../errors.ts";
 import { api } from "../api.ts";
 import { distinctPartitions } from "../request-lists.ts";
 import { array, int16, int32, list, string } from "../../schema/field.ts";
+
+/** Then it is answered from what this node has: kafka-topics --describe asks this, and is needed most without a controller. */
+const catchUpMsMax = 2_000;
 
 export const listPartitionReassignments = api({
   key: 46,
@@ -37,7 +41,10 @@ export const listPartitionReassignments = api({
     if (!call.may("describe", theCluster))
       return { errorCode: errorCodes.clusterAuthorizationFailed, topics: [] };
     // Clients of a gateway see one node, from which nothing can move.
-    const moves = services.addresses.isGateway ? [] : await services.broker.cluster.reassignments();
+    if (services.addresses.isGateway) return { errorCode: 0, topics: [] };
+    // A move that this node has not heard of would read as one that has ended.
+    await within(services.world, catchUpMsMax, services.broker.cluster.catchUp());
+    const moves = await services.broker.cluster.reassignments();
     const named = new Map<string, Set<number>>();
     await call.budget.map(
       await distinctPartitions(asked ?? [], "partitionIndexes", call.budget),
