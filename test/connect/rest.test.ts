@@ -63,6 +63,8 @@ test.concurrent("a source is created, stopped, rewound, resumed and deleted", as
   expect((await ask("PUT /connectors/life/stop")).status).toBe(204);
   const misspelt = { offsets: [{ partition: { part: 0 }, offsets: { next: 1 } }] };
   expect((await ask("PATCH /connectors/life/offsets", misspelt)).status).toBe(400);
+  const dryRun = { ...at(1), dryRun: true };
+  expect((await ask("PATCH /connectors/life/offsets", dryRun)).status).toBe(400);
   expect((await ask("PATCH /connectors/life/offsets", at(1))).status).toBe(200);
   expect((await ask("GET /connectors/life/status")).json).toMatchObject({ tasks: [] });
   expect((await ask("PUT /connectors/life/resume")).status).toBe(202);

@@ -93,9 +93,7 @@ async function create(call: Call): Promise<Reply> {
   const given = settingsIn({ ...body, config: null });
   const { name, initial_state: state = "RUNNING" } = given;
   // With a misspelt initial_state it would run before its offsets are set. Who copies a connector sends its type back.
-  const known = ["name", "config", "initial_state", "type"];
-  const unknown = Object.keys(given).find((member) => !known.includes(member));
-  if (unknown !== undefined) throw invalid(unknownName("field", unknown, known));
+  checkMembers(given, ["name", "config", "initial_state", "type"]);
   const target = (["running", "paused", "stopped"] as const).find(
     (to) => to === state.toLowerCase(),
   );
@@ -224,15 +222,20 @@ function offsetsIn(body: unknown): ConnectorOffset[] {
   const { offsets } = Object(body) as { readonly offsets?: unknown };
   if (!Array.isArray(offsets) || offsets.length === 0)
     throw invalid("Partitions / offsets need to be provided for an alter offsets request");
+  checkMembers(body, ["offsets"]);
   return offsets.map((given) => {
-    const { partition, offset = null, ...others } = Object(given) as Record<string, unknown>;
+    const { partition, offset = null } = Object(given) as Record<string, unknown>;
     // A misspelt offset would count as null, and be reset.
-    if (Object.keys(others).length > 0)
-      throw invalid('An item of offsets has "partition" and "offset", and nothing else');
+    checkMembers(given, ["partition", "offset"]);
     if (isFlat(partition) && (offset === null || isFlat(offset)))
       return { partition, offset } as ConnectorOffset;
     throw invalid("A partition must be a flat JSON object, and an offset too, or null");
   });
+}
+
+function checkMembers(given: unknown, known: readonly string[]): void {
+  const unknown = Object.keys(isObject(given) ? given : {}).find((name) => !known.includes(name));
+  if (unknown !== undefined) throw invalid(unknownName("field", unknown, known));
 }
 
 function isFlat(value: unknown): boolean {
