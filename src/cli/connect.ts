@@ -30,14 +30,19 @@ const worstFirst = ["failed", "restarting", "unassigned", "paused", "stopped", "
 
 export async function createConnector(call: Invocation): Promise<number> {
   const [name, file] = call.positionals;
-  const body = { ...(await settingsOf(call, file)), name };
+  const { settings, state } = await wishOf(call, file);
+  if (typeof state === "string" && state.toUpperCase() !== "RUNNING")
+    throw new WrongUsage(
+      "Cannot heed initial_state: the connector would run at once. POST the file to /compat/connect/connectors",
+    );
+  const body = { ...settings, name };
   const { status, json } = await askConnect(call, "/config", { method: "PUT", body });
   const done = status === 201 ? "Created" : "Updated";
   return await tell(call, json, `${done} ${name}. See: rivulet connect status ${word(name)}`);
 }
 
 export async function previewConnector(call: Invocation): Promise<number> {
-  const body = { config: await settingsOf(call, call.positionals[0]) };
+  const body = { config: (await wishOf(call, call.positionals[0])).settings };
   const ask: Ask = { method: "POST", body };
   const { json } = await new Client(call.options).ask("/v1/connectors/preview", ask);
   const { items, warnings } = json as Preview;
@@ -138,13 +143,14 @@ function stateOf({ tasks }: Connector): string {
 }
 
 /** JSON as Connect takes it, with or without {name, config} around it, or a properties file; then --set. */
-async function settingsOf({ options, terminal }: Invocation, file?: string): Promise<object> {
+async function wishOf({ options, terminal }: Invocation, file?: string) {
   if (file === undefined && options.set.length === 0)
     throw new WrongUsage("A file with the connector's settings is needed, or --set NAME=VALUE");
   const text = file === undefined ? "" : await readTextFile(terminal, file);
   const given = text.trimStart().startsWith("{") ? parseJson(text, file!) : parseProperties(text);
   const settings = isObject(given["config"]) ? given["config"] : given;
-  return { ...settings, ...nameValues(options.set, "--set") };
+  const changes = nameValues(options.set, "--set");
+  return { settings: { ...settings, ...changes }, state: given["initial_state"] };
 }
 
 function parseJson(text: string, file: string): Record<string, unknown> {

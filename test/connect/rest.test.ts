@@ -86,6 +86,13 @@ test.concurrent("a misspelt initial_state starts no connector", async () => {
   expect((await ask("GET /connectors/early")).status).toBe(404);
 });
 
+test.concurrent("the command does not start what its file wants stopped", async () => {
+  const file = join(files.path, "held.json");
+  writeFileSync(file, JSON.stringify({ config: counter("held"), initial_state: "STOPPED" }));
+  expect((await rivulet(`create held ${file}`)).err).toContain("initial_state");
+  expect((await ask("GET /connectors/held")).status).toBe(404);
+});
+
 test.concurrent("all that is wrong with a configuration is told at once", async () => {
   const config = { name: "x", "connector.class": "counter", until: "many", transforms: "a" };
   const { json } = await ask("POST /connectors", { name: "x", config });
