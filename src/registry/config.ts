@@ -27,6 +27,7 @@ export function setConfig(
   const changes =
     compatibility === undefined ? rest : { ...rest, compatibilityLevel: compatibility };
   const { compatibilityLevel, ...given } = readConfig(changes, "The body");
+  checkScope(given.alias ?? "");
   checkRuleSet(given.defaultRuleSet);
   checkRuleSet(given.overrideRuleSet);
   checkWritable(state, subject);

@@ -24,9 +24,16 @@ export const contextOf = (subject: string): string => splitSubject(subject).cont
  *  authorized and decided under one name and folded under another. */
 export function qualify(subject: string, within = defaultContext): string {
   const { context, name } = subject.startsWith(":.")
-    ? splitSubject(subject.replace(/^(?::\.:)+(?=:\.)/, ""))
+    ? splitSubject(unpadded(subject))
     : { context: within, name: subject };
   return context === defaultContext ? name : `:${context}:${name}`;
+}
+
+/** Without each ":.:" that stands before another context. No pattern: Bun's takes 300 ns for each, and gives up at a million. */
+function unpadded(subject: string): string {
+  let at = 0;
+  while (subject.startsWith(":.::.", at)) at += 3;
+  return subject.slice(at);
 }
 
 /** Whether `scope` is the subject or its context. */

@@ -12,6 +12,7 @@ import { flag, int32, objectOf } from "./json-fields.ts";
 import { sourceOf, targetOf, type SubjectContent } from "./references.ts";
 import { configOf } from "./scopes.ts";
 import type { RegistryState } from "./state.ts";
+import { checkScope } from "./subject-names.ts";
 import { readTagEdits } from "./tag-edits.ts";
 
 export const versionProperty = "confluent:version";
@@ -25,7 +26,9 @@ const readMembers = objectOf({
 
 export function readSubmission(body: unknown) {
   const edits = readTagEdits(body, { add: "schemaTagsToAdd", remove: "schemaTagsToRemove" });
-  return { ...readMembers(body, "The body"), edits };
+  const given = readMembers(body, "The body");
+  for (const { subject } of given.references ?? []) checkScope(subject);
+  return { ...given, edits };
 }
 
 export interface Submission extends ReturnType<typeof readSubmission> {

@@ -155,3 +155,28 @@ test("a query, which may be long, is not searched again for each version of a li
   }
   expect(searches[1]).toBe(searches[0]);
 });
+
+test("an alias or a reference is no longer than a subject, however it is padded", async () => {
+  await ask("POST /subjects/padded/versions", { schema: '"int"' });
+  const subject = `${":.:".repeat(400)}padded`;
+  const references = [{ name: "n", subject, version: 1 }];
+  const replies = [
+    await ask("PUT /config/pads", { alias: subject }),
+    await ask("POST /subjects/pads/versions", { schema: '"long"', references }),
+  ];
+  expect(replies.map(({ json }) => json["error_code"])).toEqual([42208, 42208]);
+  // Bun's patterns give up after a million turns of a group.
+  expect(qualify(`${":.:".repeat(2_000_000)}a`)).toHaveLength(1);
+});
+
+test("aliases count towards the size of a page, with each version that lists them", async () => {
+  const long = "a".repeat(1_000);
+  await ask("POST /subjects/aliased/versions", { schema: recordOf("a") });
+  await ask("POST /subjects/aliased/versions", { schema: recordOf("b") });
+  for (const end of "123") await ask(`PUT /config/${long}${end}`, { alias: "aliased" });
+  const { pageBytesMax } = registryLimits;
+  using _ = { [Symbol.dispose]: () => void Object.assign(registryLimits, { pageBytesMax }) };
+  Object.assign(registryLimits, { pageBytesMax: 6_000 });
+  expect((await ask("GET /schemas?subjectPrefix=a")).status).toBe(200);
+  expect((await ask("GET /schemas?subjectPrefix=a&aliases=true")).text).toContain("limit=1");
+});

@@ -84,8 +84,10 @@ async function listSchemas(call: RegistryCall) {
     );
   const page = call.page(versions).slice(0, listedMax);
   let bytes = 0;
+  const bytesOf = (one: Version): number =>
+    (aliases.get(one.subject) ?? []).reduce((sum, { length }) => sum + length, versionBytes(one));
   const fitting = page.findIndex(
-    (one) => (bytes += versionBytes(one)) > registryLimits.pageBytesMax,
+    (one, at) => (bytes += bytesOf(one)) > registryLimits.pageBytesMax && at > 0,
   );
   if (fitting > 0)
     fail("too_large", `These schemas are too large for one page: ask with limit=${fitting}`);
