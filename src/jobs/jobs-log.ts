@@ -7,6 +7,7 @@ import { FoldedLog, type Decide, type Fold, type TextRecord } from "../broker/fo
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { jobsTopic } from "../cluster/topic-names.ts";
 import { Fault } from "../errors.ts";
+import { shareLeft } from "../fair-share.ts";
 import { sleep, type World } from "../world.ts";
 import type { JobName, JobsChange, JobSpec, NewJob, Specs } from "./job.ts";
 import type { JobKind } from "./kinds.ts";
@@ -198,17 +199,29 @@ function checkJob({ kind, name, tasks, config }: NewJob): void {
   if (length > specBytesMax) throw refuse(`it may have ${specBytesMax} bytes, got ${length}`);
 }
 
-/** What adds neither a job nor a character is always taken, so that a full cluster can be tidied. */
+/** What adds neither a job nor a character is always taken, so that a full cluster can be tidied. Jobs that add any have one principal. */
 function checkRoom({ specs }: JobTable, put: readonly JobSpec[]): void {
   const { jobsMax, allSpecsCharsMax } = jobLimits;
   const replaced = put.flatMap((spec) => specs.get(jobKey(spec)) ?? []);
-  const [added, grown] = [put.length - replaced.length, charsOf(put) - charsOf(replaced)];
-  const fitsCount = added === 0 || specs.size + added <= jobsMax;
-  const fitsChars = grown <= 0 || charsOf([...specs.values()]) + grown <= allSpecsCharsMax;
-  if (fitsCount && fitsChars) return;
-  const detail = `A cluster may have ${jobsMax} jobs, of ${allSpecsCharsMax} characters together`;
+  const fits = (max: number, sizeOf: (some: readonly JobSpec[]) => number): boolean => {
+    const growth = sizeOf(put) - sizeOf(replaced);
+    if (growth <= 0) return true;
+    const [all, { principal }] = [[...specs.values()], put[0]];
+    const own = () => sizeOf(all.filter((spec) => spec.principal === principal));
+    return growth <= shareLeft(principal, { max, taken: sizeOf(all), own });
+  };
+  if (fits(jobsMax, ({ length }) => length) && fits(allSpecsCharsMax, charsOf)) return;
+  const detail = `A cluster may have ${jobsMax} connectors, apps and entries of SQL's catalogue, of ${allSpecsCharsMax} characters together, and a principal as much as it leaves to others`;
   throw new Fault("policy_violation", detail);
 }
 
 const charsOf = (all: readonly JobSpec[]): number =>
-  all.reduce((sum, { config }) => sum + JSON.stringify(config).length, 0);
+  all.reduce((sum, spec) => sum + charsOfSpec(spec), 0);
+
+const specChars = new WeakMap<JobSpec, number>();
+
+/** Made once: each change weighs all of them. */
+function charsOfSpec(spec: JobSpec): number {
+  if (!specChars.has(spec)) specChars.set(spec, JSON.stringify(spec.config).length);
+  return specChars.get(spec)!;
+}
