@@ -362,3 +362,13 @@ test.each([
   const read = await avro.decode("prices", new Uint8Array([0, 0, 0, 0, 1, 8, 65, 81, 73, 61]));
   expect(read.value).toEqual({ price: "10958462.05" });
 });
+
+test("Avro's connect.parameters that are no texts or numbers are passed over", async () => {
+  const named = { "connect.name": decimalSchema(0).name };
+  const type = { type: "bytes", ...named, "connect.parameters": { scale: { toString: 1 } } };
+  const text = JSON.stringify({ type: "record", name: "Item", fields: [{ name: "price", type }] });
+  const context = { registry: async () => Response.json({ schema: text }) };
+  const avro = await converterOf("value", { "value.converter": "AvroConverter" }, context);
+  const read = await avro.decode("prices", new Uint8Array([0, 0, 0, 0, 1, 2, 7]));
+  expect(read.value).toEqual({ price: "7" });
+});

@@ -52,6 +52,7 @@ const logicalTypes = new Map<unknown, Schema>([
   ["timestamp-nanos", { type: "int64", name: "io.debezium.time.NanoTimestamp" }],
 ]);
 
+const isDecimal = ({ type, name }: Schema) => type === "bytes" && name === logical.decimal;
 const isRawBytes = ({ type, name }: Schema) => type === "bytes" && name !== logical.decimal;
 
 const latin1: Writer = (value) => {
@@ -68,7 +69,7 @@ const writerOf = writersOf({ ...writing, own: (one) => (isRawBytes(one) ? latin1
 const defaultWriterOf = writersOf({
   ...writing,
   own(schema) {
-    if (schema.name !== logical.decimal) return isRawBytes(schema) ? latin1 : undefined;
+    if (!isDecimal(schema)) return isRawBytes(schema) ? latin1 : undefined;
     return (value) => latin1(decimalToBytes(value as string, scaleOf(schema)));
   },
 });
@@ -162,7 +163,7 @@ function bareTypeOf(schema: Schema, printed: Printed): string | object {
     return { type: "array", items: recordOf(entry, printed) };
   }
   if (type === "int8" || type === "int16") return { type: "int", "connect.type": type };
-  if (schema.name === logical.decimal) {
+  if (isDecimal(schema)) {
     const precision = Number(schema.parameters?.["connect.decimal.precision"] ?? 64);
     return { type, scale: scaleOf(schema), precision, logicalType: "decimal" };
   }
@@ -219,7 +220,8 @@ function newSchemaOf(type: AvroType, made: Map<AvroType, Schema>): Schema {
   }
   const own = Object.entries(type.properties).flatMap(([name, value]) => {
     const part = /^connect\.(name|version|doc|parameters)$/.exec(name)?.[1];
-    return part === undefined ? [] : [[part, value] as const];
+    if (part === undefined) return [];
+    return [[part, part === "parameters" ? parametersIn(value) : value] as const];
   });
   const bare = bareSchemaOf(type, made);
   const schema: Schema = { ...bare, ...Object.fromEntries(own) };
@@ -228,6 +230,10 @@ function newSchemaOf(type: AvroType, made: Map<AvroType, Schema>): Schema {
   const parameters = { ...schema.parameters, scale: String(scaleOf(bare)) };
   return { ...schema, name: bare.name, parameters };
 }
+
+/** Number() may throw at an object. */
+const parametersIn = (given: unknown) =>
+  objectFrom(Object.entries(given ?? {}).filter(([, one]) => typeof one !== "object"));
 
 function bareSchemaOf(
   type: Exclude<AvroType, { kind: "union" }>,

@@ -2,6 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import avsc from "avsc";
 import { parquetReadObjects } from "hyparquet";
 import { infiniteDays } from "../../../src/connect/change-event.ts";
+import { avroFormat } from "../../../src/connect/connectors/s3/avro-file.ts";
 import { parquetFormat } from "../../../src/connect/connectors/s3/parquet-file.ts";
 import { s3Sink } from "../../../src/connect/connectors/s3/s3.ts";
 import { structSchema } from "../../../src/connect/data.ts";
@@ -183,4 +184,15 @@ test("no name of a type makes a record spoil its Parquet file", async () => {
   expect(() => format.itemOf(odd)).toThrow("A VariableScaleDecimal must have");
   const { buffer } = format.fileOf([format.itemOf(plain)[0]], valueSchema);
   expect(await parquetReadObjects({ file: buffer as ArrayBuffer })).toEqual([{ n: 7 }]);
+});
+
+test("an integer that is named Decimal is an integer in an Avro file", async () => {
+  const format = await avroFormat({ config: { "avro.codec": "null" } } as never);
+  const named = { name: "org.apache.kafka.connect.data.Decimal", parameters: { scale: "-2" } };
+  const valueSchema = structSchema(undefined, [
+    ["n", { type: "int32", ...named, default: 5 }],
+    ["x", { type: "float64", ...named }],
+  ]);
+  const [record] = placed({ topic: "t" }, [{ valueSchema, value: { n: 7, x: 0 } }]);
+  expect([...format.itemOf(record)[0]]).toEqual([14, 0, 0, 0, 0, 0, 0, 0, 0]);
 });
