@@ -286,6 +286,7 @@ function sortsOf(
       ordering.expression.kind === "column" ? frame.find(ordering.expression) : undefined;
     const isCell =
       found?.input === first &&
+      found.at in first.columns &&
       "table" in first.origin &&
       sortsAsCells(first.columns[found.at].type);
     return isCell

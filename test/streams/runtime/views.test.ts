@@ -96,6 +96,7 @@ test("a view is listed and read, by a condition and in an order, from before its
     "/tail?order=)",
   ])
     expect(await get(url, `/products${path}`)).toMatchObject({ status: 400 });
+  expect(await get(url, "/products?order=1&limit=1")).toMatchObject({ more: true });
   expect(await get(url, "/nothing")).toMatchObject({ status: 404, code: "view_not_found" });
 }, 30_000);
 
