@@ -295,6 +295,8 @@ async function lateColumns(subject: Subject): Promise<void> {
     type: "int32",
     optional: true,
   });
+  // A converter writes the schema or its id into the key, whose bytes choose the partition.
+  expect(reading.records[0].keySchema).toEqual(reading.records[2].keySchema);
 }
 
 const heapBytes = (): number => (Bun.gc(true), process.memoryUsage().heapUsed);

@@ -164,13 +164,13 @@ export class TableEvents {
       if (skipsSame && isDeepStrictEqual(before, after)) return [];
       return [{ op, key: key ?? oldKey, before, after, source, transaction, headers: marks }];
     }
-    const schema = this.#currentSchemas().key;
     const events: Event[] = [];
     if (hasOld) {
-      const headers = [{ key: "__debezium.newkey", value: key, schema }];
+      const headers = [{ key: "__debezium.newkey", value: key, schema: this.#keySchema(key) }];
       events.push({ op: "d", key: oldKey, before, after: null, source, transaction, headers });
     }
     if (hasNew) {
+      const schema = this.#keySchema(oldKey);
       const headers = [{ key: oldKeyHeader, value: oldKey, schema }, ...(marks ?? [])];
       events.push({ op: "c", key, before: null, after, source, transaction, headers });
     }
@@ -199,13 +199,15 @@ export class TableEvents {
       ts_us: us,
       ts_ns: ns,
     };
-    const schemas = this.#currentSchemas();
-    const keySchema = key === null ? undefined : schemas.key;
-    return { topic: this.#topic, key, keySchema, value, valueSchema: schemas.value, headers };
+    const valueSchema = (this.#needsLenience ? this.#lenientSchemas : this.#schemas).value;
+    const keySchema = key === null ? undefined : this.#keySchema(key);
+    return { topic: this.#topic, key, keySchema, value, valueSchema, headers };
   }
 
-  #currentSchemas(): Schemas {
-    return this.#needsLenience ? this.#lenientSchemas : this.#schemas;
+  /** By the key alone: converters write the schema or its id into it, and other bytes are another key, in another partition. */
+  #keySchema(key: Struct | null): Schema {
+    const fits = this.#keyMembers.every((one) => one.isOptional || key?.[one.field] !== null);
+    return (fits ? this.#schemas : this.#lenientSchemas).key;
   }
 
   #key(row: Row | null): Struct | null {
