@@ -552,3 +552,23 @@ test("a server may be silent for as long as its wal_sender_timeout", async () =>
   await (await trial.reading.start()).until(() => inbox.mock.calls.length > 0);
   expect(inbox.mock.calls).toEqual([[420_000]]);
 });
+
+test("a table is described only when others see the transaction that made it", async () => {
+  // A commit is in the log a moment before it is seen. One that waits for a standby draws that out.
+  const settings = { synchronous_standby_names: "away", synchronous_commit: "local" };
+  await using waiting = await startPostgres(programs, settings);
+  await using trial = await trialOf(subjectOf(waiting), items);
+  const reading = await trial.reading.start();
+  const release =
+    "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+  await trial.run("DELETE FROM items");
+  await reading.until(() => story(reading).includes("d1"));
+  using query = spyOn(Connection.prototype, "query");
+  const made = trial.run(`SET synchronous_commit = on; CREATE TABLE fresh (id int PRIMARY KEY);
+    ALTER TABLE fresh REPLICA IDENTITY FULL; INSERT INTO fresh VALUES (2)`);
+  await until(() => query.mock.calls.length > 1, "the first look to be answered");
+  await until(async () => (await trial.run(release)).length > 0, "the commit to wait");
+  await made;
+  await reading.until(() => story(reading).includes("c2"));
+  expect(reading.records.at(-1)!.key).toEqual({ id: 2 });
+});

@@ -122,6 +122,14 @@ export class Catalog {
     return await this.#describe(relation, await this.#attributes(relation.oid));
   }
 
+  /** Whether the catalogue shows what that transaction did. `xid` has 32 bits, as in the log: it means the nearest such id. */
+  async shows(xid: number): Promise<boolean> {
+    const [{ isSeen }] = await this.#json<{ isSeen: boolean }>(`
+      SELECT txid_visible_in_snapshot(next + (${xid} - next)::bit(32)::int, now) AS "isSeen"
+      FROM txid_current_snapshot() now, txid_snapshot_xmax(now) next`);
+    return isSeen;
+  }
+
   async #describe(relation: Relation, attributes: readonly Attribute[]): Promise<Table> {
     const types = await this.#types(relation.columns.map(({ typeOid }) => typeOid));
     const columns = relation.columns.map((column) => {

@@ -1,6 +1,6 @@
 // PostgreSQL as a database whose changes are captured: a publication, a slot, views at a point of the log, the stream.
 
-import type { Position, SourceBatch } from "../../plugin.ts";
+import { pause, type Position, type SourceBatch } from "../../plugin.ts";
 import type { CatchUp, Database, View } from "../capture/capture.ts";
 import { momentOf } from "../capture/envelope.ts";
 import { nameFilter } from "../capture/settings.ts";
@@ -28,6 +28,9 @@ interface Joined {
 }
 
 const watchMs = 60_000;
+/** Bounded, for the synchronous standby that a commit waits for may be this very task. */
+const commitWaitMsMax = 3_000;
+const commitPauseMs = 10;
 /** Of the table `c`: what an ALTER TABLE changes when it rewrites the rows. */
 const shape = `(c.oid, c.relam, c.relpersistence,
   ARRAY(SELECT a.xmin FROM pg_attribute a WHERE a.attrelid = c.oid ORDER BY a.attnum))::text AS shape`;
@@ -111,6 +114,8 @@ export class PostgresDatabase implements Database {
     const standby = (await isStandby(connection)) ? await this.#open("replication") : null;
     const replication = await this.#replicate(changes.offset);
     let [sentLsn, sentMs, watchedMs] = [0, -Infinity, -Infinity];
+    /** The open transaction, until it has been waited for. */
+    let xid: number | null = null;
     const flush = (): SourceBatch => {
       const { offset } = changes;
       [sentLsn, sentMs] = [offset.lsn, world.monotonic()];
@@ -127,8 +132,11 @@ export class PostgresDatabase implements Database {
             return;
           }
           if (message.kind === "keepalive") isAsked ||= message.wantsReply;
+          if (message.kind === "begin") xid = message.xid;
           if (message.kind === "relation") {
             const { relation } = message;
+            if (xid !== null) await this.#awaitCommit(catalog, xid);
+            xid = null;
             changes.define(
               relation,
               isCaptured(config, relation) ? await catalog.ofRelation(relation) : null,
@@ -162,6 +170,14 @@ export class PostgresDatabase implements Database {
 
   close(): void {
     for (const connection of this.#connections.splice(0)) connection.close();
+  }
+
+  /** A commit is sent a moment before other sessions see it. Until then the catalogue lacks the columns and keys that it made. */
+  async #awaitCommit(catalog: Catalog, xid: number): Promise<void> {
+    const { world, signal } = this.#context;
+    const endMs = world.monotonic() + commitWaitMsMax;
+    while (!signal.aborted && world.monotonic() < endMs && !(await catalog.shows(xid)))
+      await pause(this.#context, commitPauseMs);
   }
 
   /** Opens a transaction that sees exactly the commits before an LSN, which it returns. */
