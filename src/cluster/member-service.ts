@@ -166,12 +166,14 @@ export class MemberService {
 
   /** Empties a node and removes it; `force` removes it at once, with whatever it alone has. Never rejects. */
   async remove(nodeId: number, options: { readonly force: boolean }): Promise<Removing | Refusal> {
-    const { controller, reachable } = this.#parts;
+    const { controller } = this.#parts;
     if (controller.state.removedNodes.has(nodeId)) return { ok: true, state: "removed" };
-    if (nodeId !== this.#parts.nodeId && !reachable(nodeId) && !options.force) {
-      const refusal = this.#soleHolder(nodeId);
-      if (refusal !== null) return refusal;
-    }
+    const refusal = this.#runs(nodeId)
+      ? this.#lastRunning(nodeId)
+      : options.force
+        ? null
+        : this.#soleHolder(nodeId);
+    if (refusal !== null) return refusal;
     const drained = await controller.submit({ kind: "drainNode", nodeId });
     if (!drained.ok) return drained;
     releaseCaller();
@@ -181,10 +183,10 @@ export class MemberService {
   }
 
   async #removeNow(nodeId: number): Promise<Removing | Refusal> {
-    const { controller, reachable, nodeId: here } = this.#parts;
+    const { controller } = this.#parts;
     // A removed node is heard no more, and the controller's majority may need one that runs.
     const isVoting = (): boolean =>
-      (nodeId === here || reachable(nodeId)) &&
+      this.#runs(nodeId) &&
       controller.replica.members.voters.some((voter) => voter.nodeId === nodeId);
     await this.#soon(({ controllerVoters }) => !controllerVoters.includes(nodeId) && !isVoting());
     if (isVoting()) {
@@ -258,6 +260,22 @@ export class MemberService {
     if (why === null) return null;
     const detail = `Cannot remove node ${nodeId}: it is down, and ${why}`;
     return refuse("policy_violation", detail, { members: { nodeId } });
+  }
+
+  /** A removal cannot be taken back, and this one could not end. With no other to stay at all, node-registry.ts refuses. */
+  #lastRunning(nodeId: number): Refusal | null {
+    const staying = [...this.#parts.controller.state.nodes.values()]
+      .filter(({ draining }) => !draining)
+      .map((node) => node.nodeId);
+    const others = staying.filter((other) => other !== nodeId);
+    const isNew = staying.includes(nodeId);
+    if (!isNew || others.length === 0 || others.some((other) => this.#runs(other))) return null;
+    const detail = `Cannot remove node ${nodeId}: the nodes that would stay are all down (${others.join(", ")}). Start one of them or add a node first`;
+    return refuse("policy_violation", detail, { members: { nodeId } });
+  }
+
+  #runs(nodeId: number): boolean {
+    return nodeId === this.#parts.nodeId || this.#parts.reachable(nodeId);
   }
 
   /** Whether it comes true in time. */

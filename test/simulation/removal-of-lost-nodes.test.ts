@@ -103,6 +103,20 @@ test("a node that came back keeps its copy beside a lost one, also over restarts
   expect(holders()).toContain(2);
 }, 60_000);
 
+test("the only node that runs is not removed until another one does", () => {
+  using site = new Site(1);
+  const { broker, recoverWithout } = written(site, 3, [1, 2, 3]);
+  recoverWithout([2, 3]);
+  for (const force of [false, true]) {
+    const answer = site.await(broker().cluster.removeNode(1, { force }));
+    expect(answer).toMatchObject({ code: "policy_violation" });
+    expect(broker().controller.state.nodes.get(1)!.draining).toBe(false);
+  }
+  site.add();
+  site.run(8_000);
+  expect(site.await(broker().cluster.removeNode(1))).toMatchObject({ ok: true });
+}, 60_000);
+
 test("a recovered partition needs its only voter, and no lost node", () => {
   using site = new Site(1);
   const { broker, recoverWithout } = written(site, 3, [1, 2, 3]);
