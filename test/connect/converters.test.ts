@@ -148,6 +148,7 @@ test("a schema that the registry refuses is the record's fault, a registry that 
   const avro = await converter("avro");
   await avro.encode("strict", string, "a");
   expect(avro.encode("strict", int32, 1)).rejects.toBeInstanceOf(DataError);
+  expect(avro.encode("strict", int32, 1)).rejects.toThrow("schema config SUBJECT --compatibility");
   const cut = await converterOf("value", { "value.converter": "avro" }, { registry: away });
   expect(cut.encode("t", string, "a")).rejects.not.toBeInstanceOf(DataError);
 });

@@ -143,6 +143,10 @@ function subjectOf(topic: string, schema: Schema | undefined, { side, settings }
 
 const framed = ({ id, codec }: Registered, json: string) => frame(id, codec.encode(json));
 
+/** The task's own advice, to pass over the record, would lose all that a changed table brings from then on. */
+const incompatibleAdvice =
+  "Every record with this schema is refused, until the subject takes it: rivulet schema config SUBJECT --compatibility LEVEL";
+
 class RegistrySchemas {
   readonly #format: Format;
   readonly #options: Options;
@@ -201,7 +205,8 @@ class RegistrySchemas {
     const response = await this.#options.registry(path, init);
     if (response.ok) return (await response.json()) as Stored;
     const said = (await response.text()).slice(0, 1_000);
-    const message = `The registry answers ${response.status} to ${path}: ${said}`;
+    const advice = response.status === 409 ? `. ${incompatibleAdvice}` : "";
+    const message = `The registry answers ${response.status} to ${path}: ${said}${advice}`;
     throw [404, 409, 422].includes(response.status) ? new DataError(message) : new Error(message);
   }
 }
