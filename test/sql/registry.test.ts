@@ -77,3 +77,12 @@ test("two columns or fields are never written to one field of a registered schem
     "no field A",
   );
 });
+
+test("a name in the schemas of both key and value, as a captured row has it, is refused with the way out", async () => {
+  const sandbox = new Sandbox();
+  const schema = 'syntax = "proto3"; message Row { int32 id = 1; }';
+  for (const subject of ["t-key", "t-value"])
+    await register(sandbox.registry, { subject, body: { schemaType: "PROTOBUF", schema } });
+  const create = "CREATE TABLE t WITH (kafka_topic='t', partitions=1, format='PROTOBUF')";
+  expect(await sandbox.run(create).catch(String)).toContain("List the columns");
+});

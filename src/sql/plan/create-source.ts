@@ -204,8 +204,11 @@ function checkColumns(source: Source): void {
   if (names.length > columnsMax) fail("limit_exceeded", `A source may have ${columnsMax} columns`);
   for (const [at, name] of names.entries()) {
     if (isSystemColumn(name)) fail("invalid_statement", `${name} is a reserved column name`);
-    if (names.indexOf(name) < at)
-      fail("invalid_statement", `Two columns are called ${printName(name)}`);
+    const first = names.indexOf(name);
+    if (first === at) continue;
+    const isInBoth = first < source.keys.length && at >= source.keys.length;
+    const advice = isInBoth ? ", one of them in the key. List the columns, and that one once" : "";
+    fail("invalid_statement", `Two columns are called ${printName(name)}${advice}`);
   }
   if (source.kind === "table" && source.keys.length === 0)
     fail(
