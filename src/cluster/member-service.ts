@@ -270,7 +270,7 @@ export class MemberService {
     const others = staying.filter((other) => other !== nodeId);
     const isNew = staying.includes(nodeId);
     if (!isNew || others.length === 0 || others.some((other) => this.#runs(other))) return null;
-    const detail = `Cannot remove node ${nodeId}: the nodes that would stay are all down (${others.join(", ")}). Start one of them or add a node first`;
+    const detail = `Cannot remove node ${nodeId}: none of the nodes that would stay can be reached (${others.join(", ")}). Start one of them or add a node first`;
     return refuse("policy_violation", detail, { members: { nodeId } });
   }
 
