@@ -98,7 +98,7 @@ class Recovery {
     return {
       table: this.#table,
       rows,
-      files: await this.#locate(files),
+      files: await this.#locate(files, sealed),
       lastFrame: nextFrame - 1,
       nextFrame: again ? last.frame.number : nextFrame,
       nextFile: spare.number,
@@ -172,8 +172,9 @@ class Recovery {
     }
   }
 
-  /** Finds in older files what the checkpoint told of: the newest one that has it counts. */
-  async #locate(files: readonly FlatFile[]): Promise<WalFile[]> {
+  /** Finds in older files what the checkpoint told of: the newest one that has it counts. A file before number `sealed` was
+   *  deleted and has come back, perhaps without the next: its parts may be of a state that was begun anew there, at the same index. */
+  async #locate(files: readonly FlatFile[], sealed: number): Promise<WalFile[]> {
     const found: WalFile[] = [];
     let endNumber = Infinity;
     for (const file of files.toReversed()) {
@@ -183,7 +184,9 @@ class Recovery {
       if (endNumber !== Infinity && first !== endNumber)
         await this.#scan(file, endNumber, (item) => {
           if (item.kind === "lost") return;
-          for (const head of item.heads) this.#table.locate(head, placeOf(head, item, file));
+          for (const head of item.heads)
+            if (head.kind !== rowKinds.part || number >= sealed)
+              this.#table.locate(head, placeOf(head, item, file));
         });
       endNumber = Math.min(endNumber, first ?? Infinity);
     }

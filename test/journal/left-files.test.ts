@@ -13,9 +13,13 @@ import { SegmentKeeper } from "../../src/journal/segment-keeper.ts";
 import { SegmentReading } from "../../src/journal/segment-reading.ts";
 import { SegmentStore } from "../../src/journal/segments.ts";
 import { openSqlite } from "../../src/journal/sqlite.ts";
+import { walName } from "../../src/journal/wal.ts";
 import { localPort } from "../../src/journal/worker-port.ts";
+import { logIndex } from "../../src/quantities.ts";
+import { KeyedLog } from "../compaction/keyed-log.ts";
 import { entriesFrom, flatFile, flatOf, rowsOf } from "./flat-file.ts";
 import { MemoryFiles } from "./memory-files.ts";
+import { readState, writeState } from "./states.ts";
 
 const canTrace = spawnSync("strace", ["true"]).status === 0;
 if (!canTrace) console.log("syncs of a start: skipped, strace does not run here");
@@ -137,3 +141,26 @@ test.skipIf(!canTrace)(
   },
   60_000,
 );
+
+test("a deleted flat file that a power cut brings back gives no part to a state that was begun anew", () => {
+  const log = new KeyedLog();
+  const [{ replica }, index] = [log, logIndex(1)];
+  const givenUp = { index, number: 0, last: false, bytes: Uint8Array.of(9) };
+  log.wait(log.journal.enqueue({ replica, state: givenUp }));
+  const first = log.store.disk.files.get(walName(1))!;
+  log.crash();
+  const state = { index, bytes: Buffer.of(1, 2) };
+  log.wait(writeState(log.journal, state, { replica }, 1));
+  // A start writes the last flush again.
+  log.wait(log.journal.enqueue({ replica, hardState: { ...log.state.hardState, vote: 1 } }));
+  log.crash();
+  log.time.run(3_000);
+  log.crash(async ({ disk }) => {
+    disk.files.set(walName(1), first);
+    await disk.remove([walName(2)]);
+  });
+  expect(log.wait(readState(log.journal, log.state))).toEqual(state);
+  log.time.run(3_000);
+  expect(log.store.disk.files.has(walName(1))).toBe(false);
+  expect(log.wait(readState(log.journal, log.state))).toEqual(state);
+});
