@@ -83,7 +83,10 @@ class Simulation {
         this.#trace(step);
       }
     const nodes = this.#pick([[1], [1], [1], [1, voter.nodeId], [voter.nodeId, 1, 3]]);
-    if (nodes.includes(3)) await cluster.join();
+    if (nodes.includes(3)) {
+      await cluster.join();
+      await cluster.eventually("its first heartbeat", () => cluster.node(1).host.reaches(3));
+    }
     await this.#move(nodes);
     for (const writer of this.#open.keys()) await this.end(writer, cluster.node(1));
     await this.#check(nodes);
