@@ -1,7 +1,7 @@
 // The node's end of a child process (job-process.ts), and of each run in it.
 //
-// Promise: every run ends, with a reason: a process that is silent or takes too much memory is killed, and one without runs
-// is ended after a while. Left to others: starting anew (supervisor.ts).
+// Promise: every run ends, with a reason: a process that is silent is killed, and one without runs is ended after a while.
+// Left to others: its memory (children.ts), starting anew (supervisor.ts).
 
 import { spawn, type ChildProcess } from "node:child_process";
 import process from "node:process";
@@ -31,6 +31,8 @@ const silentBeatsMax = 30_000 / beatMs;
 const idleBeatsMax = 20_000 / beatMs;
 
 export class Child {
+  /** Resident, as it last told; 0 before that. */
+  memoryBytes = 0;
   readonly #world: World;
   readonly #process: ChildProcess;
   readonly #runs = new Map<number, Run>();
@@ -42,7 +44,7 @@ export class Child {
   #lastWords = "";
   #isDead = false;
 
-  constructor(world: World, memoryBytesMax: number) {
+  constructor(world: World, measured: () => void) {
     this.#world = world;
     this.#process = spawnProcess();
     this.#process.stderr?.on("data", (bytes) => {
@@ -52,8 +54,10 @@ export class Child {
       this.#silentBeats = 0;
       if ("run" in told) this.#runs.get(told.run)?.hear(told.message);
       else if ("stuckRun" in told) this.#giveUp(told);
-      else if (told.memoryBytes > memoryBytesMax)
-        this.kill(`took more than the ${memoryBytesMax / 2 ** 20} MB of --job-memory`);
+      else {
+        this.memoryBytes = told.memoryBytes;
+        measured();
+      }
     });
     this.#process.on("error", ({ message }) => this.kill(`failed: ${message}`));
     this.#process.on("exit", (code, signal) =>

@@ -7,6 +7,7 @@ import { stoppingFault } from "../errors.ts";
 import type { Security } from "../security/security.ts";
 import type { World } from "../world.ts";
 import { Child, type Run, type RunEvents } from "./child.ts";
+import { Children } from "./children.ts";
 import type { Transient } from "./job.ts";
 import type { WorkerSetup } from "./messages.ts";
 import type { Permissions } from "./task.ts";
@@ -29,27 +30,35 @@ export interface Launch extends Omit<Transient, "isLasting">, RunEvents {
   readonly task: WorkerSetup["task"];
   /** For quotas and the audit log. */
   readonly clientId: string;
-  /** Runs that name the same one share a process. */
-  readonly processName: string;
+  /** Runs that name the same one share a process. null: it gets its own, which counts against its principal. */
+  readonly processName: string | null;
 }
 
 export class Launcher {
   readonly #parts: LauncherParts;
-  readonly #children = new Map<string, Child>();
+  readonly #children: Children;
   readonly #authorizations = new Set<string | undefined>();
   #port: Promise<Port> | null = null;
   #isClosed = false;
 
   constructor(parts: LauncherParts) {
     this.#parts = parts;
+    this.#children = new Children(
+      (measured) => new Child(parts.world, measured),
+      parts.memoryBytesMax,
+    );
   }
 
-  /** Rejects when the node stops, or the system has no port or process to give. */
+  /** Rejects when the node stops, or the system has no port, process or memory to give. */
   async start(launch: Launch): Promise<Run> {
     const { security, permissions } = this.#parts;
     const { kind, task, principal, narrowed = null, subject = null, clientId, host } = launch;
     const { url } = await this.#listen();
-    const child = this.#child(launch.processName);
+    if (this.#isClosed) throw stoppingFault();
+    const child = this.#children.get(
+      launch.processName ?? clientId,
+      launch.processName ?? principal,
+    );
     const grant = security.grant({ principal, narrowed, subject, clientId, actsFrom: host });
     const authorization = `Bearer ${grant.key}`;
     this.#authorizations.add(authorization);
@@ -64,7 +73,7 @@ export class Launcher {
   /** Kills what still runs. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    for (const child of this.#children.values()) child.kill("ended with its node");
+    this.#children.kill("ended with its node");
     await (await this.#port?.catch(() => null))?.stop({ graceMs: 0 });
   }
 
@@ -73,14 +82,5 @@ export class Launcher {
     this.#port ??= this.#parts.listen((given) => this.#authorizations.has(given));
     this.#port.catch(() => (this.#port = null));
     return this.#port;
-  }
-
-  #child(name: string): Child {
-    if (this.#isClosed) throw stoppingFault();
-    for (const [known, child] of this.#children) if (child.isDead) this.#children.delete(known);
-    const { world, memoryBytesMax } = this.#parts;
-    const child = this.#children.get(name) ?? new Child(world, memoryBytesMax);
-    this.#children.set(name, child);
-    return child;
   }
 }

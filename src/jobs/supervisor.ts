@@ -131,7 +131,7 @@ export class Supervisor {
       ...spec,
       clientId,
       task: { spec, index, stateFolder },
-      processName: this.#processDeaths < processDeathsMax ? "tasks" : clientId,
+      processName: this.#processDeaths < processDeathsMax ? "tasks" : null,
       told: (message) => this.#hear(message),
       owns: () => owns(spec),
     });

@@ -12,7 +12,7 @@ try {
   for (;;) taken.push(openSync(devNull, "r"));
 } catch {
   const [{ trace }, code] = await Promise.all([
-    new JobChild(systemWorld, Infinity).start({} as never, {} as never).ended,
+    new JobChild(systemWorld, () => undefined).start({} as never, {} as never).ended,
     new PullChild([]).ask({} as never).catch((fault: Fault) => fault.code),
   ]);
   for (const fd of taken) closeSync(fd);

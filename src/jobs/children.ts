@@ -1,0 +1,80 @@
+// The child processes of a node, by name, and the memory that they may take.
+//
+// Promise: none stays above --job-memory for more than a beat, and all together not above half of the machine. For the sum,
+// whoever takes the most pays: its largest process is killed, and it gets no further one. Left to others: starting anew.
+
+import { totalmem } from "node:os";
+import process from "node:process";
+import { Fault } from "../errors.ts";
+import type { Child } from "./child.ts";
+
+type Measured = Pick<Child, "memoryBytes" | "isDead" | "kill">;
+
+/** What a process with one Worker takes at least. It counts so while it starts. */
+const startBytes = 64 * 2 ** 20;
+
+export class Children<One extends Measured = Child> {
+  readonly #spawn: (measured: () => void) => One;
+  readonly #eachBytesMax: number;
+  readonly #allBytesMax: number;
+  readonly #all = new Map<string, { readonly child: One; readonly owner: string }>();
+
+  /** `measured`: to be called when the process has told its memory. */
+  constructor(
+    spawn: (measured: () => void) => One,
+    eachBytesMax: number,
+    machineBytes = machine(),
+  ) {
+    this.#spawn = spawn;
+    this.#eachBytesMax = eachBytesMax;
+    this.#allBytesMax = Math.max(eachBytesMax, machineBytes / 2);
+  }
+
+  /** Starts it unless it runs. Its memory counts against `owner`. Throws the Fault overloaded. */
+  get(name: string, owner: string): One {
+    for (const [known, { child }] of this.#all) if (child.isDead) this.#all.delete(known);
+    const running = this.#all.get(name);
+    if (running !== undefined) return running.child;
+    if (this.#overdrawn(owner) === owner)
+      throw new Fault("overloaded", `It gets no process: ${this.#shortage(owner)}`);
+    const child: One = this.#spawn(() => this.#limit(child));
+    this.#all.set(name, { child, owner });
+    return child;
+  }
+
+  kill(why: string): void {
+    for (const { child } of this.#all.values()) child.kill(why);
+  }
+
+  #limit(measured: One): void {
+    if (measured.memoryBytes > this.#eachBytesMax)
+      measured.kill(`took more than the ${megabytes(this.#eachBytesMax)} MB of --job-memory`);
+    const owner = this.#overdrawn();
+    if (owner === null) return;
+    const own = this.#alive().filter((one) => one.owner === owner);
+    const [largest] = own.toSorted((a, b) => b.child.memoryBytes - a.child.memoryBytes);
+    largest?.child.kill(`was ended: ${this.#shortage(owner)}`);
+  }
+
+  /** Who takes the most, if all together take too much. `starting`: the owner of one more process. */
+  #overdrawn(starting?: string): string | null {
+    const taken = new Map(starting === undefined ? [] : [[starting, startBytes]]);
+    for (const { child, owner } of this.#alive())
+      taken.set(owner, (taken.get(owner) ?? 0) + Math.max(child.memoryBytes, startBytes));
+    if (taken.values().reduce((sum, bytes) => sum + bytes, 0) <= this.#allBytesMax) return null;
+    return [...taken].toSorted((a, b) => b[1] - a[1])[0][0];
+  }
+
+  #alive() {
+    return [...this.#all.values()].filter(({ child }) => !child.isDead);
+  }
+
+  #shortage(owner: string): string {
+    return `the processes of this node's jobs may take ${megabytes(this.#allBytesMax)} MB together, and those of ${owner} take the most`;
+  }
+}
+
+const megabytes = (bytes: number): number => Math.round(bytes / 2 ** 20);
+
+/** A container may have less than its host. Without a limit the runtimes tell 0, or more than there is. */
+const machine = (): number => Math.min(totalmem(), process.constrainedMemory() || Infinity);
