@@ -163,6 +163,15 @@ test.each([
 );
 
 test.each([
+  ["CORRELATION(10000000 + n, n)", 1],
+  ["CORRELATION(1800000000000 + 30000 * n, n)", NaN],
+  ["CORRELATION(n, 0.3E0 + 0 * n)", NaN],
+])("%s is %p, and no number that rounding has made", (text, outcome) => {
+  const aggregate = aggregateOf(text);
+  expect(aggregate.result(folded(aggregate, [1, 2, 4, 5, 6, 7, 9]))).toBe(outcome);
+});
+
+test.each([
   ["COLLECT_LIST(0E0 / n)", [0]],
   ["ATTR(0E0 / n)", 0],
 ])("%s takes back a NaN", (text, after) => {

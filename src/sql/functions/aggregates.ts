@@ -223,8 +223,15 @@ function correlation(): Moments {
     remove: pairStep(-1),
     merge: (one, other) => one.map((term, at) => term + other[at]),
     result: ([n, x, y, xx, yy, xy]) =>
-      (n * xy - x * y) / Math.sqrt((n * xx - x * x) * (n * yy - y * y)),
+      (n * xy - x * y) / Math.sqrt(scatter(n, x, xx) * scatter(n, y, yy)),
   };
+}
+
+/** The variance times n squared. NaN where rounding may be a hundredth of it; whole numbers below 2^53 have none. */
+function scatter(n: number, total: number, squares: number): number {
+  const difference = n * squares - total * total;
+  const isExact = Number.isInteger(total) && Number.isSafeInteger(n * squares);
+  return isExact || difference > n * squares * Math.sqrt(n) * 2 ** -46 ? difference : NaN;
 }
 
 function pairStep(sign: 1 | -1) {
