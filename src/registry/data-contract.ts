@@ -13,6 +13,7 @@ import {
   text,
   type Reader,
 } from "./json-fields.ts";
+import { registryLimits } from "./limits.ts";
 
 export const readMetadata: Reader<Metadata> = objectOf({
   tags: mapOf(sortedSet),
@@ -55,6 +56,24 @@ export type RuleSet = ReturnType<typeof readRuleSet>;
 
 export const rulesOf = (ruleSet: RuleSet = {}): readonly Rule[] =>
   rulePhases.flatMap((phase) => ruleSet[phase] ?? []);
+
+/** Throws too_large. */
+export function checkContractSize(of: { metadata?: Metadata; ruleSet?: RuleSet }): void {
+  const [count, max] = [
+    valuesIn(of.metadata) + valuesIn(of.ruleSet),
+    registryLimits.contractValuesMax,
+  ];
+  if (count > max)
+    fail(
+      "too_large",
+      `A version's metadata and rules may have ${max} members and items, got ${count}`,
+    );
+}
+
+const valuesIn = (value: unknown): number =>
+  typeof value === "object" && value !== null
+    ? Object.values(value).reduce((sum: number, one) => sum + 1 + valuesIn(one), 0)
+    : 0;
 
 /** Throws invalid_rule_set. */
 export function checkRuleSet(ruleSet: RuleSet = {}): void {

@@ -7,6 +7,8 @@ export const registryLimits = {
   changeBytesMax: 1_048_576,
   /** A config's default and override metadata and rules, as JSON: each new version stores a copy, however small its request. */
   configAddsCharsMax: 32_768,
+  /** Members and items of a version's metadata and rules, at all depths: they are merged and sorted on the main thread. */
+  contractValuesMax: 10_000,
   subjectCharsMax: 1_024,
   /** Direct and indirect references of one schema, and the length of their texts together. */
   referencesMax: 1_000,

@@ -6,6 +6,7 @@
 import { incompatibilities, type Means } from "./compatibility.ts";
 import { guidOf, isSameContent, type Version } from "./content.ts";
 import {
+  checkContractSize,
   checkRuleSet,
   mergeMetadata,
   mergeRuleSets,
@@ -181,6 +182,7 @@ async function evolved(means: Means, given: SubjectContent, wanted: number): Pro
       `Version is not one more than previous version: it must be ${version}, got ${wanted}`,
     );
   const inherited = withInherited(state, given);
+  checkContractSize(inherited);
   const isNoted = wanted !== 0 || inherited.metadata?.properties?.[versionProperty] !== undefined;
   const note = isNoted ? { properties: { [versionProperty]: String(version) } } : undefined;
   const content = { ...inherited, metadata: mergeMetadata(inherited.metadata, note) };

@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { Means } from "./compatibility.ts";
 import { contentReaders, guidOf, isSameContent, type Content, type Version } from "./content.ts";
-import { mergeMetadata, mergeRuleSets } from "./data-contract.ts";
+import { checkContractSize, mergeMetadata, mergeRuleSets } from "./data-contract.ts";
 import { fail, RegistryError } from "./errors.ts";
 import type { Fingerprints } from "./format-verbs.ts";
 import type { SchemaSource, TagEdit } from "./format.ts";
@@ -45,6 +45,7 @@ export async function canonicalOf(
 ): Promise<SubjectContent> {
   const { subject, schemaType = "AVRO", schema = "", metadata, ruleSet } = submission;
   if (schema.trim() === "") fail("invalid_schema", "Empty schema");
+  checkContractSize(submission);
   const config = configOf(state, subject);
   const normalize = submission.normalize || config.normalize === true;
   const validate = age === "new" && config.validateNewSchemas !== false;

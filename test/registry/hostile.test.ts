@@ -66,6 +66,15 @@ test("what a config adds to each new version is bounded; one that has more can s
   expect(setConfig(state, { subject: "old", body: { normalize: true } }).records).toHaveLength(1);
 });
 
+test("metadata and rules are bounded in count, also those that are inherited", async () => {
+  const sensitive = Array.from({ length: registryLimits.contractValuesMax - 1 }, (_, n) => `${n}`);
+  const [full, ruleSet] = [{ schema: '"int"', metadata: { sensitive } }, { enableAt: "ALL" }];
+  expect((await ask("POST /subjects/full/versions", full)).status).toBe(200);
+  expect((await ask("POST /subjects/full", { ...full, ruleSet })).text).toContain("42209");
+  const heir = await ask("POST /subjects/full/versions", { schema: '"long"', ruleSet });
+  expect(heir.text).toContain("42209");
+});
+
 test("a reference counts as often as it is named", async () => {
   await ask("POST /subjects/r/versions", { schema: recordOf() });
   const references = Array.from({ length: 20_001 }, () => ({
