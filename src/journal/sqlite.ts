@@ -85,7 +85,8 @@ export class Connection {
 
   /** Ends the transaction, unless SQLite has done so by itself, as it does on a full disk. */
   rollBack(): void {
-    if (this.#db.inTransaction) this.exec("ROLLBACK");
+    // Asked of a closed connection, inTransaction ends the process.
+    if (this.#db.open && this.#db.inTransaction) this.exec("ROLLBACK");
   }
 
   /** One statement that returns nothing. */

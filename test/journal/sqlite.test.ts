@@ -72,6 +72,12 @@ test("values that the native code cannot take are stopped before it", () => {
   db.close();
 });
 
+test("rollBack() after close() does nothing: the native code would abort the process", () => {
+  const db = openSqlite(":memory:", "rw");
+  db.close();
+  expect(() => db.rollBack()).not.toThrow();
+});
+
 test("bytes of shared memory are bound like any others", () => {
   const db = openSqlite(join(root, "shared.db"), "rw");
   const shared = new Uint8Array(new SharedArrayBuffer(16), 4, 8).fill(9);
