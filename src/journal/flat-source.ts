@@ -16,6 +16,7 @@ import type { LogSource } from "./segment-job.ts";
 import type { FullFile, SealJob, SealRange, SegmentDamage } from "./segments.ts";
 import { readFile, readFlat, type FlatFile } from "./flat-file.ts";
 import { firstFrameNumber, scanWal } from "./wal-scan.ts";
+import { walNumber } from "./wal.ts";
 
 interface FlatRow {
   readonly file: FlatFile;
@@ -42,7 +43,9 @@ export function flatSources(job: SealJob, open: (name: string) => FlatFile): Fla
   const files: FlatFile[] = [];
   const close = (): void => files.forEach((file) => file.close());
   try {
-    for (const { name, endNumber, badSectors } of job.files) {
+    for (const [i, { name, endNumber, badSectors }] of job.files.entries()) {
+      if (i > 0 && walNumber(name)! > walNumber(job.files[i - 1].name)! + 1)
+        ranges.forEach(dropUnfinished);
       const file = badSectors === undefined ? open(name) : withBadSectors(open(name), badSectors);
       files.push(file);
       eachHead(file, endNumber, (head) => {
@@ -128,11 +131,18 @@ function takeRow(range: Range, row: FlatRow): void {
     entryKind === kind ? row : { ...row, head: { ...row.head, kind: entryKind } };
 }
 
-/** Part 0 begins anew: what is there of a state with this index was never finished. */
+/** A number that was there already begins anew, also where its part 0 is lost: what came before was never finished. */
 function takePart(range: Range, row: FlatRow): void {
   const { index, baseOffset: part } = row.head;
-  if (part === 0) range.parts = range.parts.filter(({ head }) => head.index !== index);
+  const before = range.parts.findLast(({ head }) => head.index === index);
+  if (part <= (before?.head.baseOffset ?? -1))
+    range.parts = range.parts.filter(({ head }) => head.index !== index);
   range.parts.push(row);
+}
+
+/** A salvage misses a file here, in which its one state may have been begun anew. What was sealed of it still counts. */
+function dropUnfinished(range: Range): void {
+  if (range.parts.at(-1)?.head.offsetCount === 0) range.parts = [];
 }
 
 /** Where no terms are known, rows may have given way to a snapshot, or to a cut whose flush is lost. Later flushes tell of it: rows go

@@ -15,7 +15,7 @@ import { SegmentStore } from "../../src/journal/segments.ts";
 import { openSqlite } from "../../src/journal/sqlite.ts";
 import { walName } from "../../src/journal/wal.ts";
 import { localPort } from "../../src/journal/worker-port.ts";
-import { logIndex } from "../../src/quantities.ts";
+import { logIndex, term } from "../../src/quantities.ts";
 import { KeyedLog } from "../compaction/keyed-log.ts";
 import { entriesFrom, flatFile, flatOf, rowsOf } from "./flat-file.ts";
 import { MemoryFiles } from "./memory-files.ts";
@@ -163,4 +163,20 @@ test("a deleted flat file that a power cut brings back gives no part to a state 
   log.time.run(3_000);
   expect(log.store.disk.files.has(walName(1))).toBe(false);
   expect(log.wait(readState(log.journal, log.state))).toEqual(state);
+});
+
+test("a flat file is sealed though it has lost the first part of a state that was begun anew in it", () => {
+  const log = new KeyedLog();
+  const [{ replica, journal }, index] = [log, logIndex(1)];
+  for (const number of [0, 1, 0, 1, 2]) {
+    const state = { index, number, last: number === 2, bytes: Uint8Array.of(number) };
+    log.wait(journal.enqueue({ replica, state }));
+  }
+  log.store.flushes().at(-3)!.garble();
+  for (let next = 2; journal.metrics()["files"] === 1; next++)
+    log.wait(journal.enqueue({ replica, hardState: { ...log.state.hardState, term: term(next) } }));
+  log.time.run(3_000);
+  expect(journal.health().detail).toBe("");
+  expect(log.store.disk.files.has(walName(1))).toBe(false);
+  expect(() => log.wait(readState(journal, log.state))).toThrow("part 0 is damaged");
 });

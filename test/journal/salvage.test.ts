@@ -8,6 +8,7 @@ import { flatFile } from "../../src/journal/memory-store.ts";
 import { openJournal } from "../../src/journal/open-journal.ts";
 import { salvage, type StateCopy } from "../../src/journal/salvage.ts";
 import { openSqlite } from "../../src/journal/sqlite.ts";
+import { walName } from "../../src/journal/wal.ts";
 import { logIndex, offset, offsetsSkipped, term } from "../../src/quantities.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { entryOf } from "./entries.ts";
@@ -86,3 +87,44 @@ test("a replica that salvage() empties goes on behind the offsets that it had", 
     { nextOffset: nextOffset + offsetsSkipped },
   ]);
 });
+
+test.each([1, 2])(
+  "salvage() joins no parts across a flat file that is gone, with %d of an earlier attempt before it",
+  async (count) => {
+    const [world, slabs, index] = [new VirtualWorld(1), createSlabPool(), logIndex(1)];
+    const store = new SimulatedStore({ random: () => 0.5 });
+    const [{ disk }, { files }] = [store, store.segments];
+    const open = () =>
+      world.until(openJournal({ world, store, slabs, freeBytesMin: 0, fileRowsMax: 20 }));
+    const first = await open();
+    const replica = first.createReplica({ logId: "controller", incarnation: 1 });
+    const entries = [entryOf(slabs, { index, term: 1, baseOffset: 0 })];
+    const hardState = { term: term(1), vote: 1, commit: index };
+    const save = (number: number, byte: number) => {
+      const state = { index, number, last: byte === 2, bytes: Uint8Array.of(byte) };
+      return world.until(first.enqueue({ replica, state }));
+    };
+    const fill = async (number: number) => {
+      while (disk.files.has(walName(number))) {
+        hardState.term = term(hardState.term + 1);
+        await world.until(first.enqueue({ replica, hardState: { ...hardState } }));
+      }
+    };
+    await world.until(first.enqueue({ replica, entries, hardState: { ...hardState } }));
+    for (let number = 0; number < count; number++) await save(number, 9);
+    const comesBack = disk.files.get(walName(1))!;
+    await fill(1);
+    await save(0, 1);
+    await fill(first.metrics()["rolls"]);
+    await save(1, 2);
+    await world.until(first.close());
+    disk.files.set(walName(1), comesBack);
+
+    const openFlat = (name: string) => flatFile(disk, name);
+    const parts = { world, disk, files, openFlat, metadataLogId: "controller", logIds: [] };
+    await world.until(salvage(parts));
+    const journal = await open();
+    const state = await world.until(readState(journal, journal.state(replica)));
+    expect(state).toEqual({ index, bytes: Buffer.of(1, 2) });
+  },
+);
