@@ -24,3 +24,16 @@ test("a name that no topic can have is told as invalid, also where nothing is cr
     await client.ask({ name: "DescribeTopicPartitions", version: 0, body: { topics } }),
   ).toMatchObject({ topics: told });
 }, 30_000);
+
+test("DescribeTopicPartitions refuses a cursor before the first partition", async () => {
+  await using broker = await startBroker();
+  await broker.createTopic("t", { partitions: 3 });
+  await using client = await WireClient.connect(broker.kafka);
+  for (const topics of [[{ name: "t" }], []]) {
+    const body = { topics, cursor: { topicName: "t", partitionIndex: -1 } };
+    expect(await client.ask({ name: "DescribeTopicPartitions", version: 0, body })).toMatchObject({
+      topics: [{ name: "t", errorCode: 42, partitions: [] }],
+      nextCursor: null,
+    });
+  }
+}, 30_000);

@@ -2,6 +2,7 @@
 
 import { describeTopic, visibleTopics } from "../topic-metadata.ts";
 import { api } from "../api.ts";
+import { errorCodes } from "../errors.ts";
 import { distinct } from "../request-lists.ts";
 import { stepsPerCall } from "../budget.ts";
 import {
@@ -55,6 +56,11 @@ export const describeTopicPartitions = api({
     ),
   },
   handle: async ({ topics, responsePartitionLimit, cursor }, call) => {
+    if (cursor !== null && cursor.partitionIndex < 0) {
+      // The answer has no error of its own.
+      const refused = { errorCode: errorCodes.invalidRequest, topicId: noUuid, partitions: [] };
+      return { topics: [{ ...refused, name: cursor.topicName }] };
+    }
     const names =
       topics.length === 0
         ? await visibleTopics(call)
