@@ -28,6 +28,19 @@ test.each<[string, number, (n: number) => Record<string, unknown>]>([
   expect(await ask(3)).toEqual(await ask(1));
 });
 
+test("DescribeConfigs tells what any of a resource's entries asks for", async () => {
+  await using client = await WireClient.connect(broker.kafka);
+  const told = async (...lists: (string[] | null)[]) => {
+    const resource = { resourceType: 2, resourceName: "t" };
+    const resources = lists.map((configurationKeys) => ({ ...resource, configurationKeys }));
+    return await client.ask({ name: "DescribeConfigs", version: 4, body: { resources } });
+  };
+  const [one, other] = ["retention.ms", "cleanup.policy"];
+  expect(await told([one], [other])).toEqual(await told([one, other]));
+  expect(await told([one], null)).toEqual(await told(null));
+  expect(await told([], [one])).toEqual(await told(null));
+});
+
 test("DescribeConfigs describes a thousand groups, and refuses further ones alone", async () => {
   await using client = await WireClient.connect(broker.kafka);
   const groups = times(1_001, 0).map((_, at) => ({ resourceType: 32, resourceName: `g${at}` }));

@@ -5,7 +5,7 @@ import { theCluster } from "../../authorize.ts";
 import { brokerConfigs } from "../broker-configs.ts";
 import { describedConfig, resourceType, whyNoConfigs, type DescribedConfig } from "../configs.ts";
 import type { Call } from "../api.ts";
-import { distinct, shortList } from "../request-lists.ts";
+import { shortList } from "../request-lists.ts";
 import { errorCode, errorCodes } from "../errors.ts";
 import { api } from "../api.ts";
 import { groupConfigs } from "../group-configs.ts";
@@ -64,16 +64,15 @@ export const describeConfigs = api({
     const ofGroup = (name: string) => (groupsLeft-- > 0 ? groupConfigs(name, call) : tooManyGroups);
     return {
       results: await call.budget.each(
-        await distinct(resources, (one) => `${one.resourceType}/${one.resourceName}`, call.budget),
-        async ({ resourceType: type, resourceName: name, configurationKeys: keys }) => {
+        await distinctResources(resources, call),
+        async ({ type, name, keys }) => {
           const found = await (type === resourceType.group
             ? ofGroup(name)
             : configsOf(type, name, call));
           const resource = { resourceType: type, resourceName: name };
           if ("error" in found)
             return { ...resource, errorCode: found.error, errorMessage: found.detail, configs: [] };
-          const named = new Set(keys);
-          const wanted = named.size === 0 ? found : found.filter((one) => named.has(one.name));
+          const wanted = keys === null ? found : found.filter((one) => keys.has(one.name));
           const key = JSON.stringify(wanted);
           const configs =
             lists.get(key) ??
@@ -86,11 +85,31 @@ export const describeConfigs = api({
           return { ...resource, errorCode: 0, configs };
         },
         // A topic has some thirty configs.
-        ({ configurationKeys }) => 30 + (configurationKeys?.length ?? 0),
+        () => 30,
       ),
     };
   },
 });
+
+interface Resource {
+  readonly resourceType: number;
+  readonly resourceName: string;
+  readonly configurationKeys: readonly string[] | null;
+}
+
+/** Each once, with the keys that any of its entries names; null: all. */
+async function distinctResources(resources: readonly Resource[], { budget }: Call) {
+  const all = new Map<string, { type: number; name: string; keys: Set<string> | null }>();
+  for (const { resourceType: type, resourceName: name, configurationKeys } of resources) {
+    const named = configurationKeys ?? [];
+    await budget.spend(1 + named.length);
+    const own = all.get(`${type}/${name}`) ?? { type, name, keys: new Set<string>() };
+    all.set(`${type}/${name}`, own);
+    if (named.length === 0) own.keys = null;
+    for (const key of named) own.keys?.add(key);
+  }
+  return [...all.values()];
+}
 
 async function configsOf(
   type: number,
