@@ -124,6 +124,17 @@ test("a header without a key is refused", async () => {
   expect(answer).toMatchObject([400, { error: expect.stringContaining("must have a key") }]);
 });
 
+test("a misspelt member is refused, but a message that was read may be sent on", async () => {
+  for (const misspelt of [{ partiton: 0 }, { headers: [{ key: "trace", vaule: "1" }] }])
+    expect(await post("/produce/on", [{ value: "x" }, { value: "y", ...misspelt }])).toMatchObject([
+      400,
+      { error: expect.stringContaining("did you mean") },
+    ]);
+  expect(await post("/produce/on", { value: "x" })).toMatchObject([200, [{ offset: 0 }]]);
+  const read = await kafka.consumer().fetch({ topic: "on", partition: 0, offset: 0 });
+  expect(await kafka.producer().produceMany(read)).toMatchObject([{ offset: 1 }]);
+});
+
 test("too many headers are refused before any is read", async () => {
   const [status, body] = await post("/produce/e", { value: "x", headers: Array(1_001).fill(0) });
   expect([status, body]).toMatchObject([400, { error: expect.stringContaining("may have 1000") }]);

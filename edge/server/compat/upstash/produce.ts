@@ -9,6 +9,7 @@ import { objectOf, text, type Reader } from "../../../../src/registry/json-field
 import { headerNames } from "../../../contract/names.ts";
 import type { RecordInput } from "../../record-json.ts";
 import type { RouteContext } from "../../route-context.ts";
+import { unknownName } from "../../validate.ts";
 import { webhookRecord } from "../../webhook.ts";
 import { admit, append, newRecord, writableTopic } from "../kafka-rest/append.ts";
 import { listUpTo, natural, recordsBody, type RawJson } from "../kafka-rest/json-body.ts";
@@ -30,14 +31,33 @@ interface Message {
 const textOf = (value: unknown): string => (value as RawJson).string ?? (value as RawJson).compact;
 const data: Reader<Uint8Array> = (value) => encodeUtf8(textOf(value));
 
-const readMessage = objectOf({
+const readPair = objectOf({ key: textOf, value: data });
+
+function readHeader(sent: unknown, at: string) {
+  const { key, value = null } = readPair(sent, at);
+  if (key === undefined) throw new Fault("invalid_request", "A header must have a key");
+  checkMembers(sent as object, ["key", "value"]);
+  return [key, value] as const;
+}
+
+const messageReaders = {
   topic: text,
   partition: natural,
   timestamp: natural,
   key: data,
   value: data,
-  headers: listUpTo(limits.headersPerRecordMax, objectOf({ key: textOf, value: data })),
-});
+  headers: listUpTo(limits.headersPerRecordMax, readHeader),
+};
+const readMessage = objectOf(messageReaders);
+/** Who sends on a message that was read sends its offset too. */
+const messageMembers = [...Object.keys(messageReaders), "offset"];
+
+/** With a misspelt key or partition a message would be written elsewhere. */
+function checkMembers(sent: object, known: readonly string[]): void {
+  const unknown = Object.keys(sent).find((name) => !known.includes(name));
+  if (unknown !== undefined)
+    throw new Fault("invalid_request", unknownName("field", unknown, known));
+}
 
 async function produceFromPath({ http, params, query }: RestCall) {
   const key = query.get("key");
@@ -56,11 +76,8 @@ async function produceFromBody({ http }: RestCall) {
     if (topic === "") throw new Fault("invalid_request", "A message must name its topic");
     if (!Object.hasOwn(sent as object, "value"))
       throw new Fault("invalid_request", "A message must have a value; null is a tombstone");
-    const pairs = headers.map(({ key, value = null }) => {
-      if (key === undefined) throw new Fault("invalid_request", "A header must have a key");
-      return [key, value] as const;
-    });
-    return { topic, record: newRecord({ ...parts, headers: pairs }) };
+    checkMembers(sent as object, messageMembers);
+    return { topic, record: newRecord({ ...parts, headers }) };
   });
   return http.json(200, await produce(http, messages));
 }
