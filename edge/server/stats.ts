@@ -82,10 +82,14 @@ export const statsRoutes: readonly Route[] = [
 async function getStats(call: RouteContext<typeof statsFields>): Promise<HttpAnswer> {
   const { broker } = call.services;
   const { topic, step = "second", prefix = "", after = "", limit = historiesMax } = call.query;
-  const page = broker.topics.list({ prefix, after, limit, internal: false, shows: call.shows });
-  const names = topic ?? page.items.map(({ name }) => name);
   const refusal = await refusalOfTopics(call, topic ?? [], historiesMax);
   if (refusal !== null) return call.refuse(refusal);
+  const all = { prefix, after, limit: limit + 1, internal: false, shows: call.shows };
+  const found =
+    topic === undefined
+      ? broker.topics.list(all).items.map(({ name }) => name)
+      : [...new Set(topic)].filter((name) => name.startsWith(prefix) && name > after).sort();
+  const names = found.slice(0, limit);
   const [ends, history] = await Promise.all([
     broker.stats.ends(names),
     broker.stats.written(names, step),
@@ -96,7 +100,7 @@ async function getStats(call: RouteContext<typeof statsFields>): Promise<HttpAns
     at: history.at,
     stepMs: step === "second" ? 1_000 : 60_000,
     items: topicsNow(ends).map((now) => withHistory(now, byName.get(now.topic), isOnly)),
-    next: topic === undefined ? page.next : null,
+    next: found.length > limit ? names.at(-1) : null,
   });
 }
 

@@ -44,6 +44,15 @@ test("a topic that is named twice is looked at once", async () => {
   expect((await node.ask("GET /v1/stats?topic=a&topic=a")).json.items).toHaveLength(1);
 });
 
+test.each<[string, string[], string | null]>([
+  ["prefix=b", ["b"], null],
+  ["limit=1", ["a"], "a"],
+  ["limit=1&after=a", ["b"], null],
+])("topics that are named are paged like all: %s", async (query, topics, next) => {
+  const { json } = await node.ask(`GET /v1/stats?topic=b&topic=a&${query}`);
+  expect(json).toMatchObject({ items: topics.map((topic) => ({ topic })), next });
+});
+
 test("refuses what is not there, and too much", async () => {
   expect((await node.ask("GET /v1/stats?topic=none")).status).toBe(404);
   expect((await node.ask("GET /v1/stats/live?topic=none")).status).toBe(404);
