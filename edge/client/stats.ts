@@ -16,11 +16,14 @@ export interface TopicStats {
   readonly kept: number;
   /** Stored now. */
   readonly bytes: number;
+  /** Left out if none: so many could not be counted, and the numbers may be too low. */
+  readonly offlinePartitions?: number;
   readonly written: Written;
   /** In order; left out where there are more than 1,000. `written`: where one topic was asked for. */
   readonly partitions?: readonly {
     readonly highWatermark: number;
     readonly bytes: number;
+    readonly offline?: boolean;
     readonly written?: Written;
   }[];
 }

@@ -19,9 +19,17 @@ const topicNow = {
   records: { ...count, description: "Ever written: the sum of the high watermarks" },
   kept: { ...count, description: "Of those, the offsets from the log starts on" },
   bytes: { ...count, description: "Stored now" },
+  offlinePartitions: {
+    ...count,
+    description: "Left out if none: so many could not be counted, and the numbers may be too low",
+  },
 } as const satisfies Readonly<Record<string, Schema>>;
 
-const partitionNow = { highWatermark: offsetSchema, bytes: count };
+const partitionNow = {
+  highWatermark: offsetSchema,
+  bytes: count,
+  offline: { type: "boolean", description: "Left out unless it could not be counted" },
+} as const satisfies Readonly<Record<string, Schema>>;
 
 const inOrder = "In order of partition; left out where the answer would have more than 1,000";
 
@@ -35,11 +43,11 @@ export const statsShapes = {
           ...topicNow,
           written,
           partitions: {
-            ...listOf(answer({ ...partitionNow, written }, ["written"])),
+            ...listOf(answer({ ...partitionNow, written }, ["written", "offline"])),
             description: `${inOrder}. With \`written\` when one topic is asked for that has up to 200`,
           },
         },
-        ["partitions"],
+        ["partitions", "offlinePartitions"],
       ),
     ),
     next: { type: ["string", "null"] },
@@ -76,8 +84,11 @@ export const statsShapes = {
       all: { type: "boolean", description: "A topic that is not among the items is gone" },
       items: listOf(
         answer(
-          { ...topicNow, partitions: { ...listOf(answer(partitionNow)), description: inOrder } },
-          ["partitions"],
+          {
+            ...topicNow,
+            partitions: { ...listOf(answer(partitionNow, ["offline"])), description: inOrder },
+          },
+          ["partitions", "offlinePartitions"],
         ),
       ),
     }),

@@ -150,7 +150,12 @@ export interface TopicNow {
   readonly records: number;
   readonly kept: number;
   readonly bytes: number;
-  readonly partitions?: readonly { readonly highWatermark: number; readonly bytes: number }[];
+  readonly offlinePartitions?: number;
+  readonly partitions?: readonly {
+    readonly highWatermark: number;
+    readonly bytes: number;
+    readonly offline?: boolean;
+  }[];
 }
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((all, one) => all + one, 0);
@@ -158,10 +163,20 @@ const sum = (numbers: readonly number[]): number => numbers.reduce((all, one) =>
 /** As they are shown: without partitions where there are too many. */
 export function topicsNow(topics: readonly TopicEnds[]): readonly TopicNow[] {
   const isWide = sum(topics.map(({ ends }) => ends.length)) > partitionsMax;
-  return topics.map(({ topic, ends, bytes, kept }) => {
-    const now = { topic, records: sum(ends), kept, bytes: sum(bytes) };
+  return topics.map(({ topic, ends, bytes, kept, offline }) => {
+    const now = {
+      topic,
+      records: sum(ends),
+      kept,
+      bytes: sum(bytes),
+      ...(offline.size > 0 && { offlinePartitions: offline.size }),
+    };
     if (isWide) return now;
-    const partitions = ends.map((highWatermark, i) => ({ highWatermark, bytes: bytes[i] }));
+    const partitions = ends.map((highWatermark, i) => ({
+      highWatermark,
+      bytes: bytes[i],
+      ...(offline.has(i) && { offline: true }),
+    }));
     return { ...now, partitions };
   });
 }

@@ -33,6 +33,8 @@ export interface TopicEnds {
   readonly bytes: readonly number[];
   /** Offsets from the log starts to the ends, of all partitions. */
   readonly kept: number;
+  /** Partitions whose leader was asked and has not told: their numbers are the last that were heard, or 0. */
+  readonly offline: ReadonlySet<number>;
 }
 
 /** What was written to a topic in the last steps, oldest first; as far back as all have counted that were asked. */
@@ -54,8 +56,8 @@ export interface StatsVerbs {
   /** Replaces this node's history by these records, each of its partition's average size: the demo loads an hour at once.
    *  For clusters whose partitions are counted one by one. */
   backfill(writes: readonly PastWrite[]): void;
-  /** Topics that are not there are left out. Cost: a look at each partition; a call to each leader of those that have no
-   *  replica here, and an election where they have none. */
+  /** Topics that are not there are left out. Cost: a look at each partition; a call to each leader of those that move or
+   *  have no replica here, and an election where they have none. */
   ends(topics: readonly string[]): Promise<readonly TopicEnds[]>;
   /** `at`: when the last step ended, ms since the epoch. */
   written(
@@ -140,7 +142,9 @@ export class Stats implements StatsVerbs {
   async ends(names: readonly string[]): Promise<readonly TopicEnds[]> {
     const { logs } = this.#parts;
     const topics = this.#topicsOf(names);
-    const away = topics.flatMap((topic) => topic.logIds().filter((logId) => !this.#holds(logId)));
+    const away = topics.flatMap((topic) =>
+      topic.logIds().filter((logId) => !this.#knowsEnd(logId)),
+    );
     const waking = { waitMs: electMs, mayElect: (logId: string) => logs.reachesMajority(logId) };
     const told: PartitionReports =
       away.length === 0 ? new Map() : await reportsAwake(logs, away, waking);
@@ -150,13 +154,15 @@ export class Stats implements StatsVerbs {
           bounds: logs.bounds(logId),
           bytes: logs.bytes(logId),
         };
-        return { start: bounds.logStartOffset, end: bounds.highWatermark, bytes };
+        const isOffline = !told.has(logId) && !this.#knowsEnd(logId);
+        return { start: bounds.logStartOffset, end: bounds.highWatermark, bytes, isOffline };
       });
       return {
         topic: topic.name,
         ends: now.map(({ end }) => end),
         bytes: now.map(({ bytes }) => bytes),
         kept: now.reduce((sum, { start, end }) => sum + Math.max(0, end - start), 0),
+        offline: new Set(now.flatMap(({ isOffline }, partition) => (isOffline ? partition : []))),
       };
     });
   }
@@ -197,6 +203,12 @@ export class Stats implements StatsVerbs {
 
   #holds(logId: string): boolean {
     return this.#parts.assignments.isAlone || this.#parts.logs.incarnationOf(logId) !== null;
+  }
+
+  /** During a move the replica here may be one that is still to be filled. */
+  #knowsEnd(logId: string): boolean {
+    const { assignments } = this.#parts;
+    return assignments.isAlone || (this.#holds(logId) && assignments.settled(logId).length > 0);
   }
 
   /** Whether partitions are counted by topic: the same at every node, as it follows from the cluster's metadata. */

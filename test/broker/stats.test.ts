@@ -1,6 +1,7 @@
 // How far topics reach, and what was written to them lately, asked at every node of a cluster.
 
 import { describe, expect, test } from "bun:test";
+import { topicsNow } from "../../edge/server/stats.ts";
 import type { Step, TopicWritten } from "../../src/broker/stats.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
@@ -153,4 +154,31 @@ test("a partition whose node is down holds up no answer", async () => {
   cluster.node(3).crash();
   await cluster.world.run(10_000);
   expect(await cluster.until(cluster.broker(1).stats.ends(["t"]), 200)).toHaveLength(1);
+});
+
+test("a partition that nobody can tell of is shown as offline, not as empty", async () => {
+  const cluster = await clusterWith(1);
+  await writeFor(cluster, 1);
+  const shown = async () => topicsNow(await cluster.until(cluster.broker(1).stats.ends(["t"])))[0];
+  expect(JSON.stringify(await shown())).not.toContain("offline");
+  cluster.node(3).crash();
+  await cluster.world.run(10_000);
+  const { offlinePartitions, partitions = [] } = await shown();
+  expect(offlinePartitions).toBe(1);
+  for (const { highWatermark, offline = false } of partitions)
+    expect(offline).toBe(highWatermark === 0);
+});
+
+test("the empty replica of a move that cannot go on does not speak for its partition", async () => {
+  const cluster = await clusterWith(1);
+  await writeFor(cluster, 1);
+  cluster.node(3).crash();
+  await cluster.world.run(10_000);
+  const { stats, cluster: verbs } = cluster.broker(1);
+  const [before] = await cluster.until(stats.ends(["t"]));
+  const [partition] = before.offline;
+  await cluster.until(verbs.reassign([{ topic: "t", partition, nodes: [1] }]));
+  // It fails, but makes the replica.
+  await cluster.until(cluster.append(1, "t", ["v"], { partition }), 60_000);
+  expect((await cluster.until(stats.ends(["t"])))[0].offline).toEqual(new Set([partition]));
 });
