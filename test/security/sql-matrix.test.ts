@@ -210,6 +210,9 @@ test("a token's read or write lets it run SQL, unless the row has a key or names
   expect(await writer.refusal(select)).toContain("may not read topic");
   const other = await holding(...ownOrders("ann"), { do: "read", group: "g" });
   expect(await other.refusal("SHOW STREAMS")).toContain("may not describe topic");
+  const curious = await holding(...ownOrders("ann"), { do: "describe", topic: "orders" });
+  for (const sql of [select, `${select} EMIT CHANGES`])
+    expect(await curious.refusal(sql)).toContain("A token for some keys of orders");
 }, 60_000);
 
 test("a token's subject cannot close the query of another", async () => {

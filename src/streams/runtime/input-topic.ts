@@ -264,6 +264,11 @@ export class InputTopic {
       const page = await withDeadline(world, deadline, async (signal) => {
         const from = { cursor: new CursorWriter(this.#topicId!, "some").write(positions) };
         const read = await client.read(this.name, { from, ...size, waitMs: how.waitMs, signal });
+        // Such a token is told no partition's bounds.
+        if (read.partitions.length === 0) {
+          const detail = `A token for some keys of ${this.name} may not be used for a query or an app`;
+          throw new Fault("topic_authorization_failed", detail);
+        }
         return read.ageMs === undefined ? read : await this.#withLeadersEnds(read, wanted, signal);
       });
       if (how.waitMs === 0 && !page.partitions.every(isAtEnd))
