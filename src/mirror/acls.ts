@@ -15,6 +15,8 @@ import { changeRows, checkSameOwners, topicsOf, type MirrorParts } from "./site.
 import { mirroredAclTable, mirrorTable, type Mirror } from "./tables.ts";
 
 const aclsPerCommand = 100;
+export const aclsHidden =
+  "ACLs are not copied, so rights that the source revokes stay here. Let the mirror's key describe the source's cluster, or make the mirror anew with --skip-acls";
 
 type Names = Partial<Record<Acl["resourceType"], ReadonlySet<string>>>;
 

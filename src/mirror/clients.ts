@@ -4,7 +4,7 @@
 
 import { startConfig } from "../broker/shares.ts";
 import { Fault, granted, refusalOf, type Code } from "../errors.ts";
-import { copyAcls } from "./acls.ts";
+import { aclsHidden, copyAcls } from "./acls.ts";
 import {
   anywhere,
   brokerInTurn,
@@ -21,7 +21,7 @@ import { mapBounded, type MirrorParts } from "./site.ts";
 import type { GroupOffset, Mirror } from "./tables.ts";
 
 export interface CopiedClients {
-  /** Why groups cannot be copied, for a person. */
+  /** Why ACLs or groups cannot be copied, for a person. */
   readonly problems: readonly string[];
   /** Where groups would skip records if the topics were taken over now. */
   readonly ahead: readonly GroupOffset[];
@@ -112,6 +112,7 @@ export async function copyClients(
   ];
   return {
     problems: [
+      ...(parts.mirror.acls && told.acls === null ? [aclsHidden] : []),
       ...gaps,
       ...refusals.flatMap(({ code, detail }) => (lastingCodes.has(code) ? detail : [])),
     ],

@@ -7,7 +7,7 @@ import { isBeingRestored, isMirrored, isMirroredConfig } from "../cluster/topic-
 import { effective } from "../cluster/topic-settings.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, refusalOf, granted } from "../errors.ts";
-import { copyAcls, revocableGrants } from "./acls.ts";
+import { aclsHidden, copyAcls, revocableGrants } from "./acls.ts";
 import { askClients, copyClients, type CopiedClients } from "./clients.ts";
 import { copyHasJumped, hasJumped, lacks, sampleBefore, sourceHasLost } from "./divergence.ts";
 import { adviceFor, type Footholds, type Here } from "./groups.ts";
@@ -175,7 +175,8 @@ export class Supervisor {
     if (revocableGrants(this.#link).size > 0) {
       // ACLs come with the last page of groups.
       const { acls } = await remote.ask("clients", { topics: "", from: "\uffff", takesPart: true });
-      if (acls !== null) await copyAcls(this.#link, acls, { topics: [], groupIds: [] });
+      if (acls === null) throw conflict(aclsHidden);
+      await copyAcls(this.#link, acls, { topics: [], groupIds: [] });
     }
     this.#aclsDue = world.monotonic() + everyMs.clients;
   }

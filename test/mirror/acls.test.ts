@@ -40,6 +40,27 @@ test("the copy of a deleted topic loses the rights that the source revokes, and 
   ]);
 }, 60_000);
 
+test.each(["follows", "is deleted"])(
+  "the status tells when the source hides its ACLs, and the topic %s",
+  async (how) => {
+    const { world, a, b } = await mirrored();
+    await world.until(acls.addAcls(a.security, theNode, [aclOf("x", "read", "topic", "t")]));
+    await world.run(7_000);
+    if (how === "is deleted") await world.until(a.broker.topics.delete("t"));
+    const told = () => b.mirrors.list()[0].problems.filter(({ topic }) => topic === null);
+    using allows = spyOn(a.security, "allows");
+    allows.mockImplementation((_caller, _action, { type }) => type !== "cluster");
+    await world.run(7_000);
+    for (let round = 0; round < 5; round += 1) {
+      await world.run(1_000);
+      expect(told()).toEqual([{ topic: null, detail: expect.stringContaining("ACLs are not") }]);
+    }
+    allows.mockReturnValue(true);
+    await world.run(7_000);
+    expect(told()).toEqual([]);
+  },
+);
+
 test("a source plants no ACL but of topics and groups", () => {
   const all = resourceTypes.map((type) => aclOf("x", "all", type, "*"));
   const found = narrowed(all, { topic: new Set(["kafka-cluster"]) });
