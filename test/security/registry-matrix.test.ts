@@ -78,6 +78,15 @@ test("a subject is not seen through lists, ids, aliases or references", async ()
     expect((await ask(`GET /${list}`)).text).toBe("[]");
   for (const path of [`ids/${String(id)}`, `ids/${String(id)}/subjects`, `guids/${String(guid)}`])
     expect((await ask(`GET /schemas/${path}`)).status).toBe(404);
+  for (const [subject, status] of [
+    ["own-value", 404],
+    ["own-key", 403],
+    [":.:", 404],
+    ["secret-value", 403],
+    ["none", 403],
+  ] as const)
+    for (const one of [String(id), "9999"])
+      expect((await ask(`GET /schemas/ids/${one}?subject=${subject}`)).status).toBe(status);
   const references = [{ name: "Order", subject: "secret-value", version: 1 }];
   expect(
     (await ask("POST /subjects/own-value/versions", { schema: '["Order"]', references })).status,

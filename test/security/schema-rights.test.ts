@@ -1,10 +1,14 @@
 // Records are no way round the rights on subjects, and schemas none round a token's keys.
 
 import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { Registry } from "../../src/broker/registry/registry.ts";
 import { granted } from "../../src/errors.ts";
 import { addApiKey, revokeApiKey } from "../../src/security/api-keys.ts";
 import { theNode } from "../../src/security/principals.ts";
+import { app, subject as subjectSerde } from "../../src/streams/index.ts";
 import { EventReader } from "../edge/events.ts";
 import { recordOf } from "../registry/client.ts";
 import { startShop } from "./shop.ts";
@@ -44,6 +48,41 @@ test("a record that names a foreign schema is decoded only for who may see that"
   }
 });
 
+test("an app that may not describe its subject stops, and skips no record", async () => {
+  const { id } = await register("com.Pay", "pay");
+  const valueBase64 = Uint8Array.of(0, 0, 0, 0, Number(id), 0).toBase64();
+  await shop.ask(eve, "POST /v1/topics/eve.in/records", { records: [{ valueBase64 }] });
+  await shop.allow("eve", "write", "transactional_id", "eve.*");
+  const pay = app("eve.pay");
+  pay
+    .stream("eve.in", { value: subjectSerde("com.Pay") })
+    .mapValues(() => 1)
+    .to("eve.out");
+  const stateFolder = mkdtempSync(join(tmpdir(), "rivulet-rights-"));
+  using cleanup = new DisposableStack();
+  cleanup.defer(() => rmSync(stateFolder, { recursive: true }));
+  const run = async () => {
+    const stop = new AbortController();
+    const counts = { records: 0, failed: 0 };
+    await pay.run({
+      url: shop.url,
+      token: eve,
+      stateFolder,
+      signal: stop.signal,
+      onError: "skip",
+      log: () => undefined,
+      report({ records, failed }) {
+        Object.assign(counts, { records, failed });
+        if (records > 0) stop.abort();
+      },
+    });
+    return counts;
+  };
+  expect(await run().catch(String)).toContain("may not describe topic com.Pay");
+  await shop.allow("eve", "describe", "topic", "com.Pay");
+  expect(await run()).toEqual({ records: 1, failed: 0 });
+});
+
 test("a topic's config gives no right on the subject that it names", async () => {
   await shop.ask(eve, "POST /v1/topics", {
     name: "eve.b",
@@ -57,6 +96,9 @@ test("a topic's config gives no right on the subject that it names", async () =>
     }),
   ];
   expect(await writes()).toEqual([403, 403, 403]);
+  expect(
+    await textOf(eve, `GET /compat/registry/schemas/ids/${secret.id}?subject=eve.b-value`),
+  ).toContain("may not describe a subject behind eve.b-value");
   await shop.allow("eve", "describe", "topic", "secret");
   expect(await writes()).toEqual([200, 200, 200]);
 });

@@ -1,5 +1,6 @@
 // /schemas: by id, by GUID, and all of them. A schema that the caller may see under no subject is not found.
 
+import { granted } from "../../../src/errors.ts";
 import { recordParts } from "../../../src/records/schema-id.ts";
 import type { Version } from "../../../src/registry/content.ts";
 import { rulesOf } from "../../../src/registry/data-contract.ts";
@@ -8,9 +9,10 @@ import { SCHEMA_TYPES } from "../../../src/registry/format.ts";
 import { registryLimits } from "../../../src/registry/limits.ts";
 import { resolveAlias } from "../../../src/registry/scopes.ts";
 import { versionBytes, type RegistryState } from "../../../src/registry/state.ts";
-import { contextOf, qualify } from "../../../src/registry/subject-names.ts";
+import { contextOf, qualify, splitSubject } from "../../../src/registry/subject-names.ts";
 import { subjectOf } from "../../../src/registry/topic-schemas.ts";
 import { versionsWithGuid, versionsWithId } from "../../../src/registry/versions.ts";
+import { resourceOf } from "../subject-rights.ts";
 import { versionJson, type Operation, type RegistryCall } from "./call.ts";
 import { prefixFilter } from "./subjects.ts";
 
@@ -30,7 +32,7 @@ async function getSchema(call: RegistryCall) {
   if (wantsMaxId) await call.registry.current();
   const pick = (one: RegistryState) => named(call, one).find(call.shows);
   const subject = call.query.get("subject") ?? "";
-  const { state, found = noSchema(call) } = await (call.params.guid === undefined
+  const { state, found = noSchema(call, state) } = await (call.params.guid === undefined
     ? call.registry.find(pick, subject)
     : call.registry.findGuid(pick, qualify(subject, call.context)));
   const json = await call.versionJson(state, found);
@@ -95,8 +97,9 @@ async function listSchemas(call: RegistryCall) {
 }
 
 async function shown(call: RegistryCall): Promise<readonly Version[]> {
-  const versions = named(call, await call.registry.current()).filter(call.shows);
-  return versions.length > 0 ? versions : noSchema(call);
+  const state = await call.registry.current();
+  const versions = named(call, state).filter(call.shows);
+  return versions.length > 0 ? versions : noSchema(call, state);
 }
 
 /** The versions with the id or GUID of the path. */
@@ -108,12 +111,18 @@ function named(call: RegistryCall, state: RegistryState): readonly Version[] {
     guid === undefined
       ? versionsWithId(state, Number(id), subject)
       : versionsWithGuid(state, guid.toLowerCase(), subject);
-  const asked = qualify(call.query.get("subject") ?? "", call.context);
-  const subjects = [asked, ...configuredFor(call, asked)].map((one) => resolveAlias(state, one));
+  const subjects = meantBy(call, state);
   const own = subjects.flatMap((subject) => near(subject).filter((one) => one.subject === subject));
   // A deleted one may be that of a former topic of this name.
   const owner = own.find(({ deleted }) => !deleted) ?? own.at(0);
   return near(owner?.subject ?? subjects[0]);
+}
+
+const askedBy = ({ query, context }: RegistryCall) => qualify(query.get("subject") ?? "", context);
+
+function meantBy(call: RegistryCall, state: RegistryState): string[] {
+  const asked = askedBy(call);
+  return [asked, ...configuredFor(call, asked)].map((one) => resolveAlias(state, one));
 }
 
 /** Readers ask by TOPIC-key or TOPIC-value, also where that topic's config names another subject to write by. */
@@ -123,6 +132,15 @@ function configuredFor({ http }: RegistryCall, subject: string): string[] {
   return topic ? [qualify(subjectOf(topic, part))] : [];
 }
 
-function noSchema({ params }: RegistryCall): never {
+/** Readers give up a record whose schema is not found. One who lacks the right on the subject that it asks by must not. */
+function noSchema(call: RegistryCall, state: RegistryState): never {
+  const { params, http } = call;
+  const asked = askedBy(call);
+  if (splitSubject(asked).name !== "") {
+    call.authorize("describe", asked);
+    // Without their names: the caller may not be allowed to see the topic's configs.
+    for (const subject of meantBy(call, state))
+      granted(http.forbidden("describe", resourceOf(subject), `a subject behind ${asked}`));
+  }
   fail("schema_not_found", `Schema ${params.id ?? params.guid} not found`);
 }
