@@ -50,6 +50,7 @@ function suiteOn(name: string, server: ServerProcess, target: Target): void {
     if (target.kind === "postgres") intervalTest(target);
     else rivalColumnTest(target);
     if (name === "MySQL") longRowTest(target);
+    if (name === "MariaDB") versionedTest(target);
     if (target.kind === "mysql") misfitTests(target);
     columnTests(target);
     uniqueTest(target);
@@ -324,6 +325,23 @@ function longRowTest({ connection, query }: Target): void {
     await write({ id: 1 });
     expect(await failureOf(write(texts))).toStartWith("DataError");
     expect(await query("SELECT * FROM bulky")).toEqual([{ id: 1 }]);
+  });
+}
+
+function versionedTest({ connection, query }: Target): void {
+  const period = `, since TIMESTAMP(6) AS ROW START, until TIMESTAMP(6) AS ROW END,
+    PERIOD FOR SYSTEM_TIME (since, until)`;
+  test.each([
+    ["hidden", ""],
+    ["shown", period],
+  ])("a row's end, %s, is no part of the key that an upsert needs", async (topic, columns) => {
+    await query(
+      `CREATE TABLE ${topic} (id INT PRIMARY KEY, n INT${columns}) WITH SYSTEM VERSIONING`,
+    );
+    const upsert = { ...connection, "insert.mode": "upsert", "pk.mode": "record_key" };
+    const records = [1, 2].map((n) => ({ topic, key: { id: 1 }, value: { n } }));
+    await writeSink(sqlSink, upsert, records);
+    expect(await query(`SELECT n FROM ${topic}`)).toEqual([{ n: 2 }]);
   });
 }
 

@@ -9,6 +9,7 @@ import { readSource, writeSink, type Read } from "../../../src/connect/harness.t
 import { failureOf, openSink, partitionOf, placed } from "../sinks/open-sink.ts";
 import { typedRow } from "../sinks/typed-row.ts";
 import { watchSource } from "../watch-source.ts";
+import { keysSuite } from "./keys-suite.ts";
 
 export interface Target {
   readonly kind: "postgres" | "mysql" | "sqlite";
@@ -47,6 +48,7 @@ export function sqlSuite(target: Target): void {
   partialTests(target);
   refusalTests(target);
   strayTests(target);
+  keysSuite(target);
   columnNameTests(target);
   sourceTests(target);
   resultTests(target);

@@ -98,8 +98,8 @@ export function reduced(changes: readonly Change[]): Change[] {
 
 /** Equal for changes of one row, in whatever order a key without a schema has its members. */
 export function identityOf({ key }: Change): string {
-  const sorted = key.toSorted((one, other) => (one.name < other.name ? -1 : 1));
-  return readableJson({ value: sorted.map(({ value }) => value) });
+  const pairs = key.map(({ name, value }) => [name.toLowerCase(), value] as const);
+  return readableJson({ value: pairs.sort(([one], [other]) => (one < other ? -1 : 1)) });
 }
 
 export const namesOf = (members: readonly Member[]): Set<string> =>

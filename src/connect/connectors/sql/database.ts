@@ -27,6 +27,13 @@ export interface Column {
   readonly bits?: number | "bytes" | undefined;
 }
 
+export interface Table {
+  /** Quoted. */
+  readonly name: string;
+  /** By their names, and by those in lower case. */
+  readonly columns: ReadonlyMap<string, Column>;
+}
+
 export interface Rows {
   readonly columns: readonly Column[];
   /** Values of the columns' schemas. */
@@ -89,6 +96,10 @@ export interface Dialect {
   readonly roundsFractions?: boolean;
   /** Behind an INSERT: what happens to a row of the same key. The names are quoted; without `others`, nothing. */
   onConflict(keys: readonly string[], others: readonly string[]): string;
+  /** An upsert finds its row by any unique index; else it needs one of just its key's columns. */
+  readonly upsertsByAnyIndex?: boolean;
+  /** Gives index and column for each part of a table's unique indexes that hold for all rows; for a view, a row of nulls. */
+  uniqueIndexes(schema: string | null, table: string): [sql: string, cells: Cell[]];
   /** Gives schema, name, whether a bare name finds it (1 or 0), and type, of all tables and views. */
   readonly tables: string;
   /** An expression for a time as a text that loses nothing. */
@@ -112,11 +123,14 @@ export interface Server {
   readonly world: World;
 }
 
-export const quoted = ({ quote }: Dialect, name: string): string =>
+export const columnOf = ({ columns }: Table, name: string): Column | undefined =>
+  columns.get(name) ?? columns.get(name.toLowerCase());
+
+export const quoted = ({ quote }: Pick<Dialect, "quote">, name: string): string =>
   quote + name.replaceAll(quote, quote + quote) + quote;
 
 /** `path`: a table's name, with its schema's before it or not. */
-export const quotedTable = (dialect: Dialect, path: readonly string[]): string =>
+export const quotedTable = (dialect: Pick<Dialect, "quote">, path: readonly string[]): string =>
   path.map((name) => quoted(dialect, name)).join(".");
 
 export function onConflictOfPostgres(keys: readonly string[], others: readonly string[]): string {

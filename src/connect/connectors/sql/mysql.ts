@@ -55,6 +55,8 @@ function dialectOf({ timeoutMs }: Server, keyCollation = "utf8mb4_bin"): Dialect
     lacksZones: true,
     roundsFractions: true,
     onConflict,
+    upsertsByAnyIndex: true,
+    uniqueIndexes,
     tables: `SELECT table_schema, table_name, COALESCE(table_schema = DATABASE(), 0), table_type FROM information_schema.tables
       WHERE table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')`,
     asText: (expression) => `CAST(${expression} AS CHAR)`,
@@ -78,6 +80,16 @@ function onConflict(keys: readonly string[], others: readonly string[]): string 
   const kept = keys.slice(1).map((name) => `${name} = ${name}`);
   const changes = others.map((name) => `${name} = VALUES(${name})`);
   return `ON DUPLICATE KEY UPDATE ${[guard, ...kept, ...changes].join(", ")}`;
+}
+
+/** MariaDB adds a row's end to each index of a table that keeps versions; it is the same for all present rows. */
+function uniqueIndexes(schema: string | null, table: string): [string, Cell[]] {
+  const own = "table_schema = COALESCE(?, DATABASE()) AND table_name = ?";
+  const sql = `SELECT index_name, column_name FROM information_schema.statistics
+    WHERE ${own} AND non_unique = 0 AND COALESCE(column_name, '') NOT IN
+      (SELECT column_name FROM information_schema.columns WHERE ${own} AND generation_expression = 'ROW END')
+    UNION ALL SELECT NULL, NULL FROM information_schema.tables WHERE ${own} AND table_type = 'VIEW'`;
+  return [sql, [schema, table, schema, table, schema, table]];
 }
 
 /** By the protocol's number of the type. Each integer has room for its unsigned form. */

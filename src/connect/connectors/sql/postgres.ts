@@ -7,6 +7,7 @@ import { clientOf } from "../postgres/client.ts";
 import {
   inTime,
   onConflictOfPostgres,
+  quotedTable,
   type Cell,
   type Column,
   type Database,
@@ -45,6 +46,14 @@ const dialect: Omit<Dialect, "begin"> = {
   hasArrays: true,
   hasEras: true,
   onConflict: onConflictOfPostgres,
+  uniqueIndexes: (schema, table) => [
+    `SELECT indexrelid::text, attname::text FROM pg_index
+      CROSS JOIN LATERAL unnest(indkey) WITH ORDINALITY AS part (num, place)
+      LEFT JOIN pg_attribute ON attrelid = indrelid AND attnum = num
+      WHERE indrelid = $1::text::regclass AND indisunique AND indisvalid AND indpred IS NULL AND place <= indnkeyatts
+      UNION ALL SELECT NULL, NULL FROM pg_class WHERE oid = $1::text::regclass AND relkind = 'v'`,
+    [quotedTable(dialect, schema === null ? [table] : [schema, table])],
+  ],
   tables: `SELECT table_schema, table_name, (table_schema = ANY (current_schemas(false)))::int, table_type
     FROM information_schema.tables WHERE table_schema NOT IN ('pg_catalog', 'information_schema')`,
   asText: (expression) => `(${expression})::text`,

@@ -10,7 +10,7 @@ import { DataError, type Origin, type SinkRecord } from "../../data.ts";
 import { defineSink, type SinkWriter } from "../../plugin.ts";
 import { changeOf, reduced, type Change } from "./changes.ts";
 import { openDatabase } from "./connection.ts";
-import { inTransaction, type Database } from "./database.ts";
+import { inTransaction, type Database, type Table } from "./database.ts";
 import { Positions } from "./positions.ts";
 import {
   confluentClass,
@@ -19,7 +19,7 @@ import {
   type SqlSinkContext,
 } from "./sink-settings.ts";
 import { statementsOf, type Statement } from "./statements.ts";
-import { Tables, type Table } from "./tables.ts";
+import { Tables } from "./tables.ts";
 
 export const sqlSink = defineSink({
   name: "sql-sink",

@@ -49,6 +49,13 @@ const dialect: Dialect = {
   decimalType: () => "TEXT",
   hasArrays: false,
   onConflict: onConflictOfPostgres,
+  // An INTEGER PRIMARY KEY has no index.
+  uniqueIndexes: (_schema, table) => [
+    `SELECT one.name, part.name FROM pragma_index_list(?) one, pragma_index_info(one.name) part WHERE one."unique" AND NOT one.partial
+      UNION ALL SELECT 0, name FROM pragma_table_info(?) WHERE pk > 0
+      UNION ALL SELECT NULL, NULL FROM sqlite_schema WHERE type = 'view' AND name = ?`,
+    [table, table, table],
+  ],
   tables: `SELECT 'main', name, 1, upper(type) FROM sqlite_schema WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite!_%' ESCAPE '!'`,
   // A number beyond the year 9999 in seconds is ms, as JavaScript and the JDBC driver write them.
   asText: (time) =>

@@ -6,8 +6,7 @@ import { isRoundedByDouble } from "../../infer.ts";
 import { meaningOf } from "../../meaning.ts";
 import { cellOf } from "./cells.ts";
 import { identityOf, type Change, type Member } from "./changes.ts";
-import { quoted, type Cell, type Dialect } from "./database.ts";
-import { columnOf, type Table } from "./tables.ts";
+import { columnOf, quoted, type Cell, type Dialect, type Table } from "./database.ts";
 
 export interface Statement extends Pick<Change, "faultIfMissing"> {
   readonly sql: string;
@@ -59,6 +58,7 @@ export function statementsOf(
     const isAlike =
       run?.table === table &&
       run.first.kind === kind &&
+      run.first.key.length === key.length &&
       run.names.length === names.length &&
       run.names.every((name, at) => name === names[at]);
     const countMax =

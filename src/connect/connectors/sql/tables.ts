@@ -6,18 +6,17 @@ import { DataError, type Schema } from "../../data.ts";
 import { schemaOfRows } from "../../infer.ts";
 import { typeOf } from "./cells.ts";
 import { namesOf, type Change, type Member } from "./changes.ts";
-import { quoted, quotedTable, runAlone, select, type Column, type Database } from "./database.ts";
+import {
+  columnOf,
+  quoted,
+  quotedTable,
+  runAlone,
+  select,
+  type Database,
+  type Table,
+} from "./database.ts";
 import type { SinkSettings } from "./sink-settings.ts";
-
-export interface Table {
-  /** Quoted. */
-  readonly name: string;
-  /** By their names, and by those in lower case. */
-  readonly columns: ReadonlyMap<string, Column>;
-}
-
-export const columnOf = ({ columns }: Table, name: string): Column | undefined =>
-  columns.get(name) ?? columns.get(name.toLowerCase());
+import { keyFault, keysOf, type TableKeys } from "./table-keys.ts";
 
 /** The path under which the database has this table; null: it has none. */
 export async function findTable(
@@ -39,7 +38,7 @@ export async function findTable(
 export class Tables {
   readonly #database: Database;
   readonly #config: SinkSettings;
-  readonly #known = new Map<string, Table>();
+  readonly #known = new Map<string, { readonly table: Table; readonly keys: TableKeys }>();
 
   constructor(database: Database, config: SinkSettings) {
     this.#database = database;
@@ -51,26 +50,33 @@ export class Tables {
   async readyFor(changes: readonly Change[]): Promise<Table | null> {
     const [{ table: path }] = changes;
     const known = this.#known.get(path.join("."));
-    if (known !== undefined && missingIn(known, changes).length === 0) return known;
+    const rules = { dialect: this.#database.dialect, config: this.#config };
+    if (known && missingIn(known.table, changes).length === 0 && !keyFault(known, changes, rules))
+      return known.table;
     const writes = changes.filter(({ kind }) => kind !== "delete" && kind !== "truncate");
     const found = await findTable(this.#database, path);
     if (found === null && writes.length === 0) return null;
-    const name =
-      found === null ? await this.#create(writes) : quotedTable(this.#database.dialect, found);
-    const table = await this.#widen(await this.#describe(name), changes);
-    this.#known.set(path.join("."), table);
+    const stored = found ?? (await this.#create(writes));
+    const narrow = await this.#describe(quotedTable(rules.dialect, stored));
+    const keys = await keysOf(this.#database, narrow, stored);
+    // First, or a stray key would leave its columns behind.
+    const fault = keyFault({ table: narrow, keys }, changes, rules);
+    if (fault !== null) throw fault;
+    const table = await this.#widen(narrow, changes);
+    this.#known.set(path.join("."), { table, keys });
     return table;
   }
 
   /** Looks again at a table that readyFor() gave. `path`: with dots. */
   async hasChanged(path: string): Promise<boolean> {
-    const before = this.#known.get(path)!;
+    const { table: before, keys } = this.#known.get(path)!;
     const now = await this.#describe(before.name);
-    this.#known.set(path, now);
+    this.#known.set(path, { table: now, keys });
     return JSON.stringify([...now.columns]) !== JSON.stringify([...before.columns]);
   }
 
-  async #create(changes: readonly Change[]): Promise<string> {
+  /** Gives its path. */
+  async #create(changes: readonly Change[]): Promise<string[]> {
     const { dialect } = this.#database;
     const [{ table: path, key }] = changes;
     if (!this.#config["auto.create"] && this.#config["schema.evolution"] === "none")
@@ -91,7 +97,7 @@ export class Tables {
     if (key.length > 0)
       parts.push(`PRIMARY KEY (${key.map((part) => this.#newName(part.name)).join(", ")})`);
     await runAlone(this.#database, `CREATE TABLE IF NOT EXISTS ${name} (${parts.join(", ")})`);
-    return name;
+    return path.map((step) => this.#cased(step));
   }
 
   async #widen(table: Table, changes: readonly Change[]): Promise<Table> {
@@ -159,10 +165,11 @@ export class Tables {
       );
     if (this.#database.dialect.hasNarrowNames && /[\u{10000}-\u{10ffff}]/u.test(name))
       throw new DataError(`The name "${name}" has a sign beyond U+FFFF: rename it by a transform`);
-    return quoted(
-      this.#database.dialect,
-      this.#config["quote.sql.identifiers"] === "never" ? name.toLowerCase() : name,
-    );
+    return quoted(this.#database.dialect, this.#cased(name));
+  }
+
+  #cased(name: string): string {
+    return this.#config["quote.sql.identifiers"] === "never" ? name.toLowerCase() : name;
   }
 }
 
