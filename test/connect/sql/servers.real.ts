@@ -426,6 +426,26 @@ function uniqueTest(target: Target): void {
       ).toStartWith("DataError");
   });
 
+  test.if(target.kind === "postgres")("so is a name that its type does not find", async () => {
+    await target.query(`CREATE TABLE names (c REGCLASS, t REGTYPE, p REGPROC, r REGROLE, l REGCLASS[], n INT);
+      CREATE FUNCTION broken() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN EXECUTE 'SELECT $1::text::regclass' USING 'absent'; END$$;
+      CREATE TRIGGER broken BEFORE INSERT ON names FOR EACH ROW EXECUTE FUNCTION broken()`);
+    const settings = { ...target.connection, "offsets.table": "" };
+    const write = (value: object) =>
+      failureOf(writeSink(sqlSink, settings, [{ topic: "names", value }]));
+    const classes = ["absent", "a b", "no.such", "a.b.c", "a.b.c.d"].map((c) => ({ c }));
+    for (const value of [
+      ...classes,
+      { t: "no" },
+      { t: "(" },
+      { p: "abs" },
+      { r: "no" },
+      { l: "{no}" },
+    ])
+      expect(await write(value)).toStartWith("DataError");
+    expect(await write({ c: "names" })).toStartWith('error: relation "absent"');
+  });
+
   test("a key of which no table can be made is the record's fault", async () => {
     const settings = { ...target.connection, "auto.create": "true", "pk.mode": "record_key" };
     const key = Object.fromEntries(Array.from({ length: 33 }, (_, at) => [`k${at}`, at]));

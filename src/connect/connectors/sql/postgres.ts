@@ -1,6 +1,6 @@
 // PostgreSQL for the SQL sink and source, by the driver pg.
 
-import type { Client, FieldDef } from "pg";
+import type { Client, DatabaseError, FieldDef } from "pg";
 import { DataError } from "../../data.ts";
 import { driver } from "../../plugin.ts";
 import { clientOf } from "../postgres/client.ts";
@@ -89,6 +89,9 @@ const numberCasts: Readonly<Record<number, string>> = {
   791: "::numeric[]::money[]",
 };
 
+/** Of a statement. While binding, the server reads the cells and makes its plan; no trigger has run yet. */
+type Step = "binding" | "other";
+
 export async function connect(server: Server): Promise<Database> {
   const pg = await driver("pg", () => import("pg"));
   const client = clientOf(pg, {
@@ -127,12 +130,17 @@ function databaseOf(
   server: Server,
   { settings, close }: { settings: string; close: () => void },
 ): Database {
-  const query = (text: string, cells: readonly Cell[] = [], more = {}) =>
-    inTime(
+  let step: Step = "other";
+  client.connection.on("parseComplete", () => (step = "binding"));
+  client.connection.on("bindComplete", () => (step = "other"));
+  const query = (text: string, cells: readonly Cell[] = [], more = {}) => {
+    step = "other";
+    return inTime(
       client.query<unknown[]>({ text, values: [...cells], rowMode: "array", ...more }),
       server,
       close,
-    ).catch(explain);
+    ).catch((cause: unknown) => explain(cause, step));
+  };
   return {
     dialect: { ...dialect, begin: [`BEGIN; ${settings}`] },
     run: async (sql, cells) => (await query(sql, cells)).rowCount ?? 0,
@@ -180,10 +188,15 @@ function readingOf({ dataTypeID, dataTypeModifier }: FieldDef): Reading {
 
 /** SQLSTATE 21: two keys of an upsert are one row, which halving cures; 22: a value; 23: a constraint; 54000: too large for an
  *  index; 54011: too many parts for a key; P0001: a trigger's RAISE. */
-function explain(cause: unknown): never {
-  const { code = "", file = "", message } = cause as Error & { code?: string; file?: string };
-  // These types call a bad value a syntax error. Only the server's source file tells that from a trigger's bad statement.
-  const isOfValue = code === "42601" && /^(tsvector|tsquery|ltree|hstore|jsonpath)/.test(file);
+function explain(cause: unknown, step: Step): never {
+  const { code = "", file = "", where = "", internalQuery, message } = cause as DatabaseError;
+  // A type may refuse a value by any code: regclass as a missing table, tsvector as a syntax error, an extension as an internal
+  // one. The server then names the placeholder; an old one, only its source file. An inner query is a domain's broken CHECK.
+  const isOfValue =
+    step === "binding" &&
+    internalQuery === undefined &&
+    /^(0A|3F|42|54|XX000)/.test(code) &&
+    (/\$\d/.test(where) || /^(tsvector|tsquery|ltree|hstore|jsonpath)/.test(file));
   throw isOfValue || /^(2[123]|54000|54011|P0001)/.test(code)
     ? new DataError(`The database refuses the row: ${message}`, { cause })
     : cause;
