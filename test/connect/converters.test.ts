@@ -285,6 +285,34 @@ test.each([
   expect(async () => one.encode(type.name!, row, { v })).toThrow("/v must be");
 });
 
+test.each(["Avro", "Protobuf", "JsonSchema"])(
+  "half an emoji in a name is the record's fault, or is written: %s",
+  async (format) => {
+    const one = await converter(`${format}Converter`);
+    const write = async (topic: string, name: string) =>
+      await one.encode(topic, structSchema("Row", [[name, int32]]), { [name]: 1 });
+    expect(await write(`${format}\ud83d`, "a").catch(String)).toStartWith("DataError");
+    const odd = await write(`halves-${format}`, "a\ud83d").then(() => "written", String);
+    expect(odd).toMatch(/^(written|DataError)/);
+    // A refused schema must not stand in the next one's way.
+    if (odd !== "written") await write(`halves-${format}`, "b");
+  },
+);
+
+test("a value that a registered JSON Schema cannot check is the record's fault", async () => {
+  const $defs = Object.fromEntries(
+    Array.from({ length: 20 }, (_, at) => {
+      const next = at === 19 ? { type: "null" } : { $ref: `#/$defs/d${at + 1}` };
+      return [`d${at}`, { anyOf: [next, next] }];
+    }),
+  );
+  await register("doubling-value", "JSON", JSON.stringify({ $defs, $ref: "#/$defs/d0" }));
+  const fixed = { "auto.register.schemas": "false", "use.latest.version": "true" };
+  const one = await converter("JsonSchemaConverter", fixed);
+  const write = async () => await one.encode("doubling", undefined, 1);
+  expect(await write().catch(String)).toStartWith("DataError");
+});
+
 test("InsertField gives a retried dead letter its first place", async () => {
   const config = {
     transforms: "at",

@@ -3,6 +3,7 @@
 // JSON Schema says much that Connect cannot: choices between types, references, objects without properties. Values of
 // such a schema come whole, without one.
 
+import { Mismatch } from "../../registry/codec.ts";
 import { isJsonObject, parseExact } from "../../registry/exact-json.ts";
 import { jsonCodec } from "../../registry/json-schema/codec.ts";
 import { logical, optional, type Field, type Schema, type SchemaType } from "../data.ts";
@@ -64,6 +65,9 @@ function partsOf({ items, keys, values, fields }: Schema): object {
     const properties = { key: documentOf(keys), value: documentOf(values!) };
     return { type: "array", items: { type: "object", properties } };
   }
+  // The registry would keep such a schema, by which ajv can check no value.
+  if (fields?.some(({ name }) => !name.isWellFormed()))
+    throw new Mismatch("has half a surrogate pair in a field's name: rename it by a transform");
   const properties = fields?.map(({ name, schema }, index) => [
     name,
     { "connect.index": index, ...documentOf(schema) },

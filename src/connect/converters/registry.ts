@@ -105,6 +105,7 @@ export function registryConverter(format: Format, options: Options): Converter {
         writers.get(text) ?? writers.keep(text, new SizedCache(cachedMax), text.length);
       const known = bySubject.get(subject);
       if (known !== undefined) return framed(known, json);
+      if (!subject.isWellFormed()) throw new Mismatch("has half a surrogate pair in its subject");
       const found = isFixed ? schemas.fixed(subject) : schemas.register(subject, text);
       return found.then((made) => framed(bySubject.keep(subject, made, made.chars), json));
     },
@@ -141,7 +142,11 @@ function subjectOf(topic: string, schema: Schema | undefined, { side, settings }
   return strategy === "RecordName" ? schema.name : `${topic}-${schema.name}`;
 }
 
-const framed = ({ id, codec }: Registered, json: string) => frame(id, codec.encode(json));
+const framed = ({ id, codec }: Registered, json: string) =>
+  frame(
+    id,
+    coded(() => codec.encode(json)),
+  );
 
 /** The task's own advice, to pass over the record, would lose all that a changed table brings from then on. */
 const incompatibleAdvice =
@@ -179,7 +184,10 @@ class RegistrySchemas {
     const source = await this.#sourceOf(await this.#ask(schemaPathIn(subject, id)));
     const codec = this.#codecOf(source);
     const read = this.#format.readerOf(source);
-    return { read: (payload: Uint8Array) => read(decoded(codec, payload)), chars: charsOf(source) };
+    return {
+      read: (payload: Uint8Array) => read(coded(() => codec.decode(payload))),
+      chars: charsOf(source),
+    };
   }
 
   #codecOf(source: SchemaSource, age: "new" | "existing" = "existing"): Codec {
@@ -211,10 +219,10 @@ class RegistrySchemas {
   }
 }
 
-/** Protobuf's library throws errors of its own for bytes that end too early. */
-function decoded(codec: Codec, payload: Uint8Array): string {
+/** Libraries throw errors of their own: Protobuf's for bytes that end too early, ajv for what it cannot check. */
+function coded<T>(work: () => T): T {
   try {
-    return codec.decode(payload);
+    return work();
   } catch (thrown) {
     if (thrown instanceof Mismatch) throw thrown;
     throw new Mismatch(`does not fit its schema (${(thrown as Error).message})`);
