@@ -313,6 +313,21 @@ test("a value that a registered JSON Schema cannot check is the record's fault",
   expect(await write().catch(String)).toStartWith("DataError");
 });
 
+test.each([
+  ["nullable", { type: "string", nullable: true }, null],
+  ["nullable-default", { type: "string", nullable: true, default: "d" }, null],
+  ["tuple", { type: "array", prefixItems: [string], items: { type: "integer" } }, ["a", 1]],
+  ["patterns", { type: "object", properties: {}, patternProperties: { ".": string } }, { b: "c" }],
+])("a value that its JSON Schema allows is read as it is: %s", async (topic, property, a) => {
+  const $schema = "https://json-schema.org/draft/2020-12/schema";
+  const schema = { $schema, type: "object", properties: { a: property }, required: ["a"] };
+  await register(`${topic}-value`, "JSON", JSON.stringify(schema));
+  const fixed = { "auto.register.schemas": "false", "use.latest.version": "true" };
+  const one = await converter("JsonSchemaConverter", fixed);
+  const read = await one.decode(topic, await one.encode(topic, undefined, { a }));
+  expect(read.value).toEqual({ a });
+});
+
 test("InsertField gives a retried dead letter its first place", async () => {
   const config = {
     transforms: "at",

@@ -77,7 +77,8 @@ function partsOf({ items, keys, values, fields }: Schema): object {
 
 /** null: Connect cannot say it. */
 function schemaOf(json: unknown): Schema | null {
-  if (!isJsonObject(json) || "$ref" in json || "allOf" in json) return null;
+  if (!isJsonObject(json) || "$ref" in json || "allOf" in json || "prefixItems" in json)
+    return null;
   const { type, oneOf, anyOf, title, description } = json;
   if ("properties" in json && (oneOf ?? anyOf) !== undefined) return null;
   const choices = Array.isArray(type)
@@ -92,6 +93,7 @@ function schemaOf(json: unknown): Schema | null {
   if (bare === null) return null;
   const schema = {
     ...bare,
+    ...(json["nullable"] === true && { optional: true }),
     ...(typeof title === "string" && { name: title }),
     ...(typeof description === "string" && { doc: description }),
     ...("connect.version" in json && { version: json["connect.version"] }),
@@ -117,9 +119,10 @@ function bareSchemaOf(json: Record<string, unknown>): Schema | null {
 
 /** A member that need not be there is optional, unless a converter wrote the schema and would have said so. */
 function structOf(object: Record<string, unknown>): Schema | null {
-  const { properties, required, additionalProperties } = object;
+  const { properties, required, additionalProperties, patternProperties } = object;
   if (!isJsonObject(properties)) return null;
-  if (additionalProperties && Object.keys(properties).length === 0) return null;
+  if ((additionalProperties || patternProperties) && Object.keys(properties).length === 0)
+    return null;
   const fields: (Field & { index: number })[] = [];
   for (const [name, json] of Object.entries(properties)) {
     const schema = schemaOf(json);
