@@ -366,6 +366,11 @@ function misfitTests({ connection, query }: Target): void {
     ["(id INT PRIMARY KEY, v TEXT CHARSET utf8mb3)", "😀"],
     ["(id INT PRIMARY KEY, v INT) PARTITION BY LIST (id) (PARTITION a VALUES IN (0))", 1],
     ["(id INT PRIMARY KEY, v BIT(8))", 5],
+    ["(id INT PRIMARY KEY, v BIT(16))", "1"],
+    ["(id INT PRIMARY KEY, v ENUM('N', 'Y'))", true],
+    ["(id INT PRIMARY KEY, v SET('off', 'on'))", true],
+    ["(id INT PRIMARY KEY, v ENUM('10', '20', '30'))", 2],
+    ["(id INT PRIMARY KEY, v ENUM('10', '20'))", "2"],
   ])("what does not fit %s is the row's fault", async (columns, v) => {
     expect(await failureOf(write(columns, { key: { id: 1 }, value: { v } }))).toStartWith(
       "DataError",
@@ -377,6 +382,15 @@ function misfitTests({ connection, query }: Target): void {
     expect(
       await failureOf(write("(id VARCHAR(9) CHARSET latin1 PRIMARY KEY)", ...deletes)),
     ).toStartWith("DataError");
+  });
+
+  test.each([
+    ["'0', '1'", true, "1"],
+    ["'2', '1'", 2, "2"],
+    ["'a', 'b'", 2, "b"],
+  ])("ENUM(%s) takes %p", async (labels, v, stored) => {
+    await write(`(id INT PRIMARY KEY, v ENUM(${labels}))`, { key: { id: 1 }, value: { v } });
+    expect(await query("SELECT v FROM misfits")).toEqual([{ v: stored }]);
   });
 
   test("true stays true in a column of JSON", async () => {

@@ -23,6 +23,8 @@ export interface Column {
   readonly bytesTaken?: "none" | number | undefined;
   /** Behind the placeholder of plain numbers, which PostgreSQL's money would read by lc_monetary: 1.50 as 150 in German. */
   readonly numberCast?: string | undefined;
+  /** Of MySQL's ENUM and SET, as the sink sees them: the labels that are digits. */
+  readonly numerals?: readonly string[] | undefined;
   /** Of BIT(n): the database takes so many digits, or bytes; the highest first. */
   readonly bits?: number | "bytes" | undefined;
 }
@@ -98,6 +100,8 @@ export interface Dialect {
   onConflict(keys: readonly string[], others: readonly string[]): string;
   /** An upsert finds its row by any unique index; else it needs one of just its key's columns. */
   readonly upsertsByAnyIndex?: boolean;
+  /** Gives name and declared type of the ENUM and SET columns of a table, whose name is quoted. */
+  labelledColumns?(table: string): string;
   /** Gives index and column for each part of a table's unique indexes that hold for all rows; for a view, a row of nulls. */
   uniqueIndexes(schema: string | null, table: string): [sql: string, cells: Cell[]];
   /** Gives schema, name, whether a bare name finds it (1 or 0), and type, of all tables and views. */

@@ -50,7 +50,10 @@ export function statementsOf(
       throw new DataError(
         `The record's fields must be different columns of ${table.name}, at least one`,
       );
-    for (const member of members) refuseMisread(table, member, change);
+    for (const member of members) {
+      refuseMisread(table, member, change);
+      refuseOrdinal(table, member);
+    }
     if (kind === "delete" || kind === "update") refuseUnfitKey(dialect, table, key);
     const row = members.map((member) => checkedCell(dialect, table, member));
     const identity = kind === "upsert" ? identityOf(change) : "";
@@ -102,6 +105,19 @@ function refuseMisread(
     );
 }
 
+/** MySQL takes digits that are no label for a label's place: true as the 'N' of ENUM('N','Y'), 2 as the '20' of ENUM('10','20'). */
+function refuseOrdinal(table: Table, { name, value }: Member): void {
+  const { numerals } = columnOf(table, name)!;
+  const isBoolean = typeof value === "boolean";
+  if (numerals === undefined || (numerals.length === 0 && !isBoolean)) return;
+  if (typeof value === "object") return;
+  const text = String(isBoolean ? Number(value) : (value as Cell));
+  if (/^\d+$/.test(text) && !numerals.includes(text))
+    throw new DataError(
+      `The column ${name} of ${table.name} has no label ${text}, and would take it for a label's place: change its type, or the field by a transform`,
+    );
+}
+
 /** MySQL stores bytes into a BIT, but compares them with it as the text of a number. MariaDB deletes the row 12 for "12abc". */
 function refuseUnfitKey({ roundsFractions }: Dialect, table: Table, key: readonly Member[]): void {
   for (const { name, value } of key) {
@@ -133,9 +149,9 @@ function checkedCell(dialect: Dialect, table: Table, { name, schema, value }: Me
     return BigInt(`0x0${bytes.toHex()}`).toString(2).padStart(bits, "0");
   }
   // It would store the bytes of the number's text: 5 as 53.
-  if (bits === "bytes" && (typeof value === "number" || typeof value === "bigint"))
+  if (bits === "bytes" && ["number", "bigint", "string"].includes(typeof value))
     throw new DataError(
-      `The BIT column ${name} of ${table.name} takes bytes or a boolean, got a number: change its type`,
+      `The BIT column ${name} of ${table.name} takes bytes or a boolean, got a number or a text: change its type`,
     );
   const held = column && meaningOf(column);
   const isTime = isOfTimes(held?.kind, holdsTimes);

@@ -21,7 +21,7 @@ export async function keysOf(
   const { rows } = await select(database, ...database.dialect.uniqueIndexes(schema, name));
   if (rows.some(([index]) => index === null)) return null;
   return [...Map.groupBy(rows, ([index]) => index).values()]
-    .map((parts) => parts.map(([, part]) => columnOf(table, String(part ?? ""))?.name))
+    .map((parts) => parts.map(([, part]) => columnOf(table, (part as string | null) ?? "")?.name))
     .filter((names): names is string[] => !names.includes(undefined));
 }
 

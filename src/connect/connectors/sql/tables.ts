@@ -131,7 +131,11 @@ export class Tables {
   }
 
   async #describe(name: string): Promise<Table> {
-    const { columns } = await select(this.#database, `SELECT * FROM ${name} WHERE 1 = 0`);
+    const plain = await select(this.#database, `SELECT * FROM ${name} WHERE 1 = 0`);
+    const sql = this.#database.dialect.labelledColumns?.(name);
+    const { rows = [] } = sql === undefined ? {} : await select(this.#database, sql);
+    const numerals = new Map(rows.map(([column, type]) => [column, numeralsIn(type)]));
+    const columns = plain.columns.map((one) => ({ ...one, numerals: numerals.get(one.name) }));
     const lower = columns.map((column) => [column.name.toLowerCase(), column] as const);
     return {
       name,
@@ -187,4 +191,10 @@ function missingIn(table: Table, changes: readonly Change[]): [string, Schema][]
     const rows = (text ? [text] : members).map(({ value }) => ({ value }));
     return [members[0].name, said ?? schemaOfRows(rows).fields![0].schema];
   });
+}
+
+/** `type`: as "enum('1','a')", which MySQL gives as bytes. */
+function numeralsIn(type: unknown): string[] {
+  const text = type instanceof Uint8Array ? new TextDecoder().decode(type) : String(type);
+  return text.match(/(?<=[(,]')\d+(?='[,)])/g) ?? [];
 }
