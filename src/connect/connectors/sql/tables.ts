@@ -58,7 +58,8 @@ export class Tables {
     if (found === null && writes.length === 0) return null;
     const stored = found ?? (await this.#create(writes));
     const narrow = await this.#describe(quotedTable(rules.dialect, stored));
-    const keys = await keysOf(this.#database, narrow, stored);
+    const findsRows = this.#config["insert.mode"] !== "insert" || this.#config["delete.enabled"];
+    const keys = findsRows ? await keysOf(this.#database, narrow, stored) : [];
     // First, or a stray key would leave its columns behind.
     const fault = keyFault({ table: narrow, keys }, changes, rules);
     if (fault !== null) throw fault;
