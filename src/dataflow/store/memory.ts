@@ -7,11 +7,6 @@ import type { Entry, Rows, Store } from "./store.ts";
 export class MemoryStore implements Store {
   readonly #rows = new Map<string, MemoryRows<unknown>>();
 
-  /** How many rows it holds. */
-  get size(): number {
-    return this.#rows.values().reduce((sum, rows) => sum + rows.size, 0);
-  }
-
   rows<V>(name: string): Rows<V> {
     if (!this.#rows.has(name)) this.#rows.set(name, new MemoryRows());
     return this.#rows.get(name) as Rows<V>;
@@ -22,10 +17,6 @@ export class MemoryStore implements Store {
 
 class MemoryRows<V> implements Rows<V> {
   readonly #map = new SortedMap<V>();
-
-  get size(): number {
-    return this.#map.size;
-  }
 
   get(key: KeyBytes): V | undefined {
     return this.#map.get(key);
