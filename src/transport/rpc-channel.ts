@@ -67,7 +67,6 @@ export function createCalls(options: CallsOptions): RpcChannel {
 interface Outgoing {
   readonly to: number;
   readonly verb: string;
-  readonly bytes: number;
   readonly giveUp: (why: string) => void;
   /** The transport has let go of the borrowed body. */
   released: boolean;
@@ -285,7 +284,6 @@ class LaneCalls implements RpcChannel {
     const call: Outgoing = {
       to,
       verb,
-      bytes,
       giveUp,
       released: request.body === undefined || request.release !== undefined,
       ended: null,
