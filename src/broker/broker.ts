@@ -38,15 +38,12 @@ import type { Registry } from "./registry/registry.ts";
 import type { ShareVerbs } from "./shares.ts";
 import type { StatsVerbs } from "./stats.ts";
 import type { InTransaction, TopicPartition, TransactionVerbs } from "./transactions.ts";
-import type { SchemaSettings } from "../cluster/topic-settings.ts";
+import type { ConfigEntry, SchemaSettings } from "../cluster/topic-settings.ts";
 
 export { readEnd } from "../partition/append.ts";
 export type { Acks, Conditions, Idempotency, Isolation, ReadConsistency, Where };
-export type { ControllerStatus, LogStatus };
+export type { ConfigEntry, ControllerStatus, LogStatus };
 export * from "./fetch-request.ts";
-
-/** Where a config's value comes from, Kafka's words. */
-export type ConfigSource = "topic" | "broker" | "default";
 
 /** null resets a config to its default. */
 export type ConfigChanges = Readonly<Record<string, string | null>>;
@@ -55,15 +52,6 @@ export type ConfigChanges = Readonly<Record<string, string | null>>;
 export type ChangesFrom = (
   topic: TopicDescription,
 ) => { readonly changes: ConfigChanges } | Refusal;
-
-export interface ConfigEntry {
-  readonly name: string;
-  readonly value: string;
-  readonly source: ConfigSource;
-  /** "works", or "no_effect": accepted, and the journal has no such thing (`note` says why). */
-  readonly effect: "works" | "no_effect";
-  readonly note: string | null;
-}
 
 export interface TopicDescription {
   readonly name: string;

@@ -12,7 +12,7 @@ import {
   describeConfigs,
   settingsOf,
   type ConfigValues,
-  type DescribedConfig,
+  type ConfigEntry,
   type TopicSettings,
 } from "../cluster/topic-settings.ts";
 import type {
@@ -177,7 +177,7 @@ export class Topic {
     await Promise.all(removals);
   }
 
-  describe(configs: readonly DescribedConfig[]): TopicDescription {
+  describe(configs: readonly ConfigEntry[]): TopicDescription {
     const { name, topicId, assignments } = this.#state;
     return {
       name,
@@ -252,7 +252,7 @@ export class Topics {
   /** By topic id: only topics that were used since the start. */
   readonly #used = new Map<string, Topic>();
   /** Shared by all topics without overrides. */
-  readonly #defaultConfigs: readonly DescribedConfig[];
+  readonly #defaultConfigs: readonly ConfigEntry[];
   readonly #defaultSettings: TopicSettings;
   /** Topics whose replicas are being dropped. */
   readonly #deleting = new Map<string, Promise<void>>();
@@ -305,7 +305,7 @@ export class Topics {
   }
 
   /** Every config of a topic with these overrides. */
-  describeConfigs(overrides: ConfigValues): readonly DescribedConfig[] {
+  describeConfigs(overrides: ConfigValues): readonly ConfigEntry[] {
     const { placementDefaults } = this.#cluster();
     const isPlain = Object.keys({ ...overrides, ...placementDefaults }).length === 0;
     return isPlain

@@ -17,7 +17,7 @@ import { recordParts, type RecordPart } from "../records/schema-id.ts";
 export type ConfigValues = Readonly<Record<string, string>>;
 
 /** One config as describe shows it. */
-export interface DescribedConfig {
+export interface ConfigEntry {
   readonly name: string;
   readonly value: string;
   readonly source: "topic" | "broker" | "default";
@@ -164,7 +164,7 @@ function codecOf(type: string): Codec | null {
 export function describeConfigs(
   overrides: ConfigValues,
   brokerDefaults: ConfigValues,
-): readonly DescribedConfig[] {
+): readonly ConfigEntry[] {
   return topicConfigs.map((config) => ({
     name: config.name,
     value: effective(config.name, overrides, brokerDefaults),
@@ -173,7 +173,7 @@ export function describeConfigs(
   }));
 }
 
-function effectOf(config: TopicConfig): Pick<DescribedConfig, "effect" | "note"> {
+function effectOf(config: TopicConfig): Pick<ConfigEntry, "effect" | "note"> {
   const { effect } = config;
   switch (effect.kind) {
     case "works":
@@ -191,7 +191,7 @@ function sourceOf(
   name: string,
   overrides: ConfigValues,
   brokerDefaults: ConfigValues,
-): DescribedConfig["source"] {
+): ConfigEntry["source"] {
   if (Object.hasOwn(overrides, name)) return "topic";
   return Object.hasOwn(brokerDefaults, name) ? "broker" : "default";
 }
