@@ -22,7 +22,7 @@ import type { StartingNode } from "./older-metadata.ts";
 import { copyOf } from "./peer-copies.ts";
 import { refreshMetadata } from "./refresh-metadata.ts";
 import type { LogCopy } from "./replica-verdict.ts";
-import { includes, succeeds } from "./topic-state.ts";
+import { sameSet, succeeds } from "./topic-state.ts";
 
 const verb = "log-terms";
 /** From this level on, only a node that is starting refuses it. */
@@ -89,8 +89,7 @@ export class Departures {
     // By older metadata, those that were asked may have passed the partition on since.
     if (lacksCommitted && !(await refreshMetadata(controller))) return false;
     const present = replicasElsewhere(controller.state, logId, nodeId);
-    const isSame = present.length === asked.length && present.every((one) => includes(asked, one));
-    if (!isSame || host.stored(logId) !== log) return false;
+    if (!sameSet(present, asked) || host.stored(logId) !== log) return false;
     const why = "has left its partition, which lacks what is committed here, as after a restore";
     if (lacksCommitted)
       await host.setAside(logId, { index: Math.max(index, log.logStart.index), why });
