@@ -20,7 +20,7 @@ import type { Duplex } from "node:stream";
 import { sendOnce } from "./deno-resends.ts";
 import { boundInterim } from "./interim-answers.ts";
 import { unbracketed } from "./hosts.ts";
-import { within, type World } from "./world.ts";
+import { abortAfter, within, type World } from "./world.ts";
 
 export interface OutboundOptions {
   readonly world: World;
@@ -107,8 +107,7 @@ export class Outbound {
   async send(url: URL, asked: OutboundRequest): Promise<OutboundAnswer> {
     const { world } = this.#options;
     const { timeoutMs = this.#options.timeoutMs } = asked;
-    const late = new AbortController();
-    const timer = world.setTimer(timeoutMs, () => late.abort());
+    using late = abortAfter(world, timeoutMs);
     const signal = AbortSignal.any([late.signal, this.#options.signal]);
     const ended = Promise.withResolvers<never>();
     const end = () => ended.reject(new Error("it was broken off"));
@@ -135,7 +134,6 @@ export class Outbound {
       const why = `Cannot reach ${url.host}: ${(cause as Error).message}`;
       throw new OutboundError("unreachable", why, { cause });
     } finally {
-      timer.cancel();
       signal.removeEventListener("abort", end);
     }
   }
