@@ -1,5 +1,6 @@
 // Values that every part of the contract has: offsets, partitions, nodes, times.
 
+import { limits } from "../../src/limits.ts";
 import type { Schema } from "./json-schema.ts";
 
 const offsetMax = Number.MAX_SAFE_INTEGER;
@@ -38,3 +39,11 @@ export const decodeSchema = {
   description:
     "Keys and values that name a schema of the registry are shown as JSON, and `as` defaults to json",
 } as const satisfies Schema;
+
+export const waitMsSchema = {
+  type: "integer",
+  minimum: 0,
+  maximum: limits.waitMsMax,
+  default: 0,
+  description: "How long an empty answer waits for a record",
+} as const;

@@ -2,7 +2,13 @@
 
 import { limits } from "../../src/limits.ts";
 import { answer, listOf, ref, request, type Schema } from "./json-schema.ts";
-import { offsetSchema, partitionSchema, decodeSchema, fieldsSchema } from "./basic-schemas.ts";
+import {
+  offsetSchema,
+  partitionSchema,
+  decodeSchema,
+  fieldsSchema,
+  waitMsSchema,
+} from "./basic-schemas.ts";
 import { isolationSchema } from "./isolation.ts";
 
 const text: Schema = { type: "string" };
@@ -275,13 +281,7 @@ export const groupShapes = {
       default: 1_048_576,
       description: "Bytes of records in the answer; one record always comes",
     },
-    waitMs: {
-      type: "integer",
-      minimum: 0,
-      maximum: limits.waitMsMax,
-      default: 0,
-      description: "How long an empty answer waits for a record",
-    },
+    waitMs: waitMsSchema,
     as: { type: "string", enum: ["auto", "base64", "json"], default: "auto" },
     decode: decodeSchema,
     fields: fieldsSchema,

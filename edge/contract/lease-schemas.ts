@@ -1,7 +1,6 @@
 // JSON shapes of leases and of groups' configs: rows of components/schemas (schemas.ts), and what bodies are once checked.
 
-import { limits } from "../../src/limits.ts";
-import { decodeSchema, fieldsSchema } from "./basic-schemas.ts";
+import { decodeSchema, fieldsSchema, waitMsSchema } from "./basic-schemas.ts";
 import { answer, listOf, ref, request, type Schema } from "./json-schema.ts";
 
 const text: Schema = { type: "string" };
@@ -71,13 +70,7 @@ export const leaseShapes = {
         description:
           "Of the batches that are read; fewer come where their text would pass 6 MiB, and one record always comes",
       },
-      waitMs: {
-        type: "integer",
-        minimum: 0,
-        maximum: limits.waitMsMax,
-        default: 0,
-        description: "How long an empty answer waits for a record",
-      },
+      waitMs: waitMsSchema,
       leaseMs: { ...leaseMs, description: "Left out: the group's share.record.lock.duration.ms" },
       keyOrder: {
         type: "boolean",

@@ -9,6 +9,7 @@ import type { Answering, HttpAnswer } from "../http/message.ts";
 import { encodeUtf8All } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
+import { waitMsSchema } from "../contract/basic-schemas.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import type { RouteContext } from "./route-context.ts";
 import { weighPartitions } from "./heavy-requests.ts";
@@ -62,15 +63,7 @@ const pageFields = {
         "Stored bytes for which a wait goes on. A full page ends it too: as JSON that is about 128 KiB",
     },
   },
-  waitMs: {
-    schema: {
-      type: "integer",
-      minimum: 0,
-      maximum: limits.waitMsMax,
-      default: 0,
-      description: "How long an empty answer waits for a record",
-    },
-  },
+  waitMs: { schema: waitMsSchema },
 } as const satisfies Fields;
 
 const { partition: _ofPath, ...partitionFields } = pageFields;
