@@ -10,6 +10,11 @@ import { readersOf, useGroupsOf } from "../readers.ts";
 import { v1 } from "../request.ts";
 import type { ClusterPartition, Topic, TopicConfig, TopicStats } from "../shapes.ts";
 
+export interface TopicWithStats {
+  readonly topic: Topic;
+  readonly stats: TopicStats | undefined;
+}
+
 const retentions: readonly (readonly [string, string])[] = [
   ["", "as the node is set"],
   ...[1, 24, 7 * 24, 30 * 24].map(
@@ -166,13 +171,7 @@ export function DeleteRecords({
   );
 }
 
-export function DeleteTopic({
-  topic,
-  stats,
-}: {
-  readonly topic: Topic;
-  readonly stats: TopicStats | undefined;
-}) {
+export function DeleteTopic({ topic, stats }: TopicWithStats) {
   const { name } = topic;
   const readers = readersOf(name, useGroupsOf([name])).map((group) => group.name);
   const records = stats

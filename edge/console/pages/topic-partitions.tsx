@@ -1,6 +1,6 @@
 // A topic's partitions: who leads each, whether its replicas keep up, how far it reaches.
 
-import { AddPartitions, DeleteRecords } from "../actions/topic.tsx";
+import { AddPartitions, DeleteRecords, type TopicWithStats } from "../actions/topic.tsx";
 import { TransferLeader } from "../actions/transfer.tsx";
 import { href, integerOf, param } from "../address.ts";
 import { bytes, rate } from "../format.ts";
@@ -10,17 +10,11 @@ import { PartitionDot, Sparkline } from "../parts/marks.tsx";
 import { useAnswer } from "../polling.ts";
 import { v1 } from "../request.ts";
 import { rateNow, rates } from "../series.ts";
-import type { ClusterPartition, List, Topic, TopicStats } from "../shapes.ts";
+import type { ClusterPartition, List, TopicStats } from "../shapes.ts";
 import { replicaColumns } from "./cluster.tsx";
 import { may } from "../session.ts";
 
-export function TopicPartitions({
-  topic,
-  stats,
-}: {
-  readonly topic: Topic;
-  readonly stats: TopicStats | undefined;
-}) {
+export function TopicPartitions({ topic, stats }: TopicWithStats) {
   const query = { topic: topic.name, after: param("after"), limit: pageRows };
   const answer = useAnswer<List<ClusterPartition>>(v1(["cluster", "partitions"], query));
   const rows =

@@ -1,22 +1,16 @@
 // A topic's configs, those that people change most first; and its deletion.
 
-import { ChangeConfig, DeleteTopic } from "../actions/topic.tsx";
+import { ChangeConfig, DeleteTopic, type TopicWithStats } from "../actions/topic.tsx";
 import { param } from "../address.ts";
 import { configMeaning } from "../format.ts";
 import { actionHref } from "../parts/action-dialog.tsx";
 import { Pending, Table, type Column } from "../parts/layout.tsx";
 import { useAnswer } from "../polling.ts";
 import { v1 } from "../request.ts";
-import type { List, Topic, TopicConfig, TopicStats } from "../shapes.ts";
+import type { List, TopicConfig } from "../shapes.ts";
 import { may } from "../session.ts";
 
-export function TopicSettings({
-  topic,
-  stats,
-}: {
-  readonly topic: Topic;
-  readonly stats: TopicStats | undefined;
-}) {
+export function TopicSettings({ topic, stats }: TopicWithStats) {
   const answer = useAnswer<List<TopicConfig>>(v1(["topics", topic.name, "configs"]), 5_000);
   const configs = (answer.value?.items ?? []).toSorted((a, b) => interest(b) - interest(a));
   const idle = configs.filter(({ effect }) => effect !== "works");
