@@ -90,10 +90,8 @@ export async function showAppLog(call: Invocation): Promise<number> {
 }
 
 export async function resetApp(call: Invocation): Promise<number> {
-  const {
-    options,
-    positionals: [name],
-  } = call;
+  const { options } = call;
+  const [name] = call.positionals;
   if (!isAppName(name)) throw new WrongUsage(`${JSON.stringify(name)} is no name of an app`);
   const client = new Client(options);
   const owners = await client.ask(`/v1/groups/${namesOf(name).owners}`, { accept: [404] });

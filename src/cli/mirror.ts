@@ -46,10 +46,8 @@ const lookMs = 200;
 const looksMax = 1_500;
 
 export async function createMirror(call: Invocation): Promise<number> {
-  const {
-    options,
-    positionals: [name],
-  } = call;
+  const { options } = call;
+  const [name] = call.positionals;
   const { mirrorFrom: url, mirrorTopics: pattern, fromTokenFile: tokenFile, fromCa: ca } = options;
   if (url === null || pattern === null)
     throw new WrongUsage("--from URL and --topics REGEX are needed");
