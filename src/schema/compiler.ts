@@ -177,15 +177,9 @@ class DecoderSource extends Source {
     const [length, left] = [this.name(), this.name()];
     const size = this.isFlexible ? "r.uvarint()-1" : "r.int32()";
     this.text += `let ${into}=${nullable ? "null" : "[]"};const ${length}=${size};if(${length}>=0){${into}=[];for(let ${left}=r.count(${length},${max});${left}>0;${left}--){${pause("r")}`;
-    if (isField(of)) {
-      const element = this.name();
-      this.value(of, element);
-      this.text += `${into}.push(${element});`;
-    } else {
-      const element = this.struct(of as Fields);
-      this.text += `${into}.push(${element});`;
-    }
-    this.text += "}}";
+    const element = isField(of) ? this.name() : this.struct(of as Fields);
+    if (isField(of)) this.value(of, element);
+    this.text += `${into}.push(${element});}}`;
   }
 }
 
