@@ -8,10 +8,9 @@
 // (watch-model.ts), where it goes (watch.ts).
 
 import { plural } from "../plural.ts";
-import { internalLast } from "./cluster-answers.ts";
+import { internalLast, type MemberRow } from "./cluster-answers.ts";
 import { unreachable } from "../assert.ts";
 import { escapeCell, tableLines, timeText, waitingText } from "./format.ts";
-import type { MemberRow } from "./cluster-answers.ts";
 import {
   controllerName,
   lookMs,

@@ -8,8 +8,7 @@
 // A voter from an older copy uses terms a second time: the entries of its former life are told by their earlier times.
 // Left to others: a log that even then ends before its commit index (host.ts, lost-commands.ts); holes (learner-entries.ts).
 
-import { offsetsBehindLoss } from "../journal/journal.ts";
-import type { LogEntry, ReplicaState } from "../journal/journal.ts";
+import { offsetsBehindLoss, type LogEntry, type ReplicaState } from "../journal/journal.ts";
 import { allInDoubt, emptyEntry } from "../journal/lost-entries.ts";
 import { logIndex, offset, offsetsSkipped, term, type LocalReplicaId } from "../quantities.ts";
 import { committedIn, endsBeforeCommit } from "./committed-index.ts";

@@ -2,8 +2,7 @@
 //
 // Names are Kafka's. An answer is what stands here, or a Refusal for all of it.
 
-import type { AnswerIn, RequestIn } from "../coordinator/machine.ts";
-import type { VerifiedProducer } from "../coordinator/machine.ts";
+import type { AnswerIn, RequestIn, VerifiedProducer } from "../coordinator/machine.ts";
 import type { Code } from "../errors.ts";
 import type { ShareConfigs } from "./share/share-configs.ts";
 

@@ -18,8 +18,7 @@ import { frameFlags, isOtherFormat, type LogRow, type RowHead } from "./frame.ts
 import { FrameReader, readLater, type FileReading } from "./frame-reader.ts";
 import { offsetsBehindLoss } from "./journal.ts";
 import { LogTable, nowhere } from "./log-table.ts";
-import { damagedEntry, noEntry } from "./replica-log.ts";
-import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
+import { damagedEntry, noEntry, type DamagedRange, type ReplicaLog } from "./replica-log.ts";
 import type { RowPlace } from "./row-table.ts";
 import { lastSealed } from "./seal-mark.ts";
 import { firstFrameNumber, scanWal } from "./wal-scan.ts";

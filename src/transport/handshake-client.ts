@@ -1,7 +1,6 @@
 // The caller's side of a hello: says who it is, and checks who answers.
 
-import type { Refusal } from "../errors.ts";
-import { Fault, refuse } from "../errors.ts";
+import { Fault, refuse, type Refusal } from "../errors.ts";
 import { misfitBetween } from "../levels.ts";
 import type { World } from "../world.ts";
 import { Dismissal } from "./dismissal.ts";
