@@ -19,7 +19,7 @@ import { waitOutDebt } from "../security/debt.ts";
 import { callerFor } from "../security/owners.ts";
 import type { Security } from "../security/security.ts";
 import { Semaphore } from "../semaphore.ts";
-import { nextTurn, pause } from "../world.ts";
+import { nextTurn, pause, unlessAborted } from "../world.ts";
 import { Delivery, type DeliveryParts, type Pending } from "./delivery.ts";
 import type { History } from "./history.ts";
 import { heldCharsMax, type Load } from "./load.ts";
@@ -110,6 +110,8 @@ export class Driver {
       try {
         await this.#drive();
       } catch (thrown) {
+        // The history is its successor's too.
+        if (this.#stop.signal.aborted) break;
         this.#history.cannotLease((thrown as Error).message, world.now());
         await this.#waitAfter(thrown);
       }
@@ -129,9 +131,9 @@ export class Driver {
 
   /** Until it is stopped, or something is in the way. */
   async #drive(): Promise<void> {
-    const { world, showOf, catchUp } = this.#parts;
+    const { world, showOf } = this.#parts;
     // Else a node that cannot tell would take records from those that can, again and again.
-    await catchUp();
+    await this.#catchUp();
     this.#isBehind = false;
     const { settings } = this.subscription;
     const [target, show] = [new Target(this.#parts, this.subscription), showOf(settings)];
@@ -281,12 +283,17 @@ export class Driver {
   /** A node that was cut off or stood still may get records before it hears of a change. */
   async #isCurrent(): Promise<boolean> {
     try {
-      await this.#parts.catchUp();
+      await this.#catchUp();
       return !this.#stop.signal.aborted;
     } catch {
       this.#isBehind = true;
       return false;
     }
+  }
+
+  /** Without a leader it takes many seconds, for which a stop does not wait. */
+  #catchUp(): Promise<unknown> {
+    return unlessAborted(this.#parts.catchUp(), this.#stop.signal);
   }
 
   #start(delivery: Delivery): void {

@@ -86,6 +86,19 @@ test("so does one that is cut off from most nodes, also to a node that still hea
   expect(send).toHaveBeenCalled();
 }, 30_000);
 
+test("a node that reaches no leader, as a removed one, stops its subscriptions at once", async () => {
+  await loadShares();
+  const cluster = await BrokerCluster.of(3);
+  const push = pushAt(cluster, 1);
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t" })));
+  await cluster.until(subscribe(push, "d"));
+  for (const nodeId of [2, 3]) cluster.network.cut(1, nodeId);
+  await cluster.world.run(20_000);
+  const began = cluster.world.monotonic();
+  await cluster.until(push.close(10_000));
+  expect(cluster.world.monotonic() - began).toBeLessThan(100);
+}, 30_000);
+
 test("one that stands still for a full disk says so", async () => {
   await loadShares();
   const cluster = await BrokerCluster.of(1);
