@@ -8,7 +8,7 @@
 import type { Change, ClusterState, NodeState, TopicState } from "./cluster-state.ts";
 import { idsOf } from "./layout.ts";
 import type { Timer, World } from "../world.ts";
-import { lacksDescriptors, shortagePauseMs } from "../late-load.ts";
+import { endedWorkersLeak, lacksDescriptors, shortagePauseMs } from "../late-load.ts";
 import { WorkerPort } from "../journal/worker-port.ts";
 import { messageOf } from "../errors.ts";
 import type { ReadModelVerbs } from "./read-model-worker.ts";
@@ -23,7 +23,7 @@ export interface ModelUpdate {
 }
 
 /** A Worker that rests this long is ended: its memory is worth more than the next fill. */
-const restMsMax = 5_000;
+const restMsMax = endedWorkersLeak ? Infinity : 5_000;
 
 /** From the start of the node to the first fill: the Worker's modules cost some 100 ms of a core. */
 const startDelayMs = 1_000;

@@ -5,7 +5,7 @@
 
 import process from "node:process";
 import { Worker } from "node:worker_threads";
-import { lacksDescriptors } from "../late-load.ts";
+import { endedWorkersLeak, lacksDescriptors } from "../late-load.ts";
 import { workerUrl } from "../program-files.ts";
 import { systemWorld as world } from "../world.ts";
 import { beatMs, stopMs, traceOf } from "./messages.ts";
@@ -19,6 +19,7 @@ const busyTrace =
 const shortageTrace = "Its process has no file descriptors left";
 
 const runs = new Map<number, { readonly worker: Worker; silentBeats: number }>();
+let endedRuns = 0;
 
 /** Not exit(), which waits for a Worker in a native call. */
 const die = (): void => void process.kill(process.pid, "SIGKILL");
@@ -36,7 +37,7 @@ beat();
 
 function start(run: number): void {
   // A package that one Worker could not find is missing for all later ones too.
-  if (lacksDescriptors()) return tell({ run, message: { type: "ended", trace: shortageTrace } });
+  if (lacksDescriptors()) return refuse(run);
   const worker = new Worker(workerUrl("task-worker"));
   const state = { worker, silentBeats: 0 };
   runs.set(run, state);
@@ -49,10 +50,18 @@ function start(run: number): void {
   worker.on("exit", (code) => end(run, `Its Worker has exited with code ${code}`));
 }
 
+function refuse(run: number): void {
+  const told: FromProcess = { run, message: { type: "ended", trace: shortageTrace } };
+  // Only a new process has what ended Workers keep. Where those that run have used it up, that would not help.
+  if (endedWorkersLeak && endedRuns > runs.size) process.send?.(told, die);
+  else tell(told);
+}
+
 function end(run: number, trace: string): void {
   const worker = runs.get(run)?.worker;
   if (worker === undefined) return;
   runs.delete(run);
+  endedRuns += 1;
   const lastResort = world.setTimer(stopMs, () => {
     tell({ stuckRun: run, trace });
     world.setTimer(beatMs, die);

@@ -12,6 +12,7 @@ import { privateSlice } from "../bytes/slab-pool.ts";
 import { Fault, refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { collectInWorkers, WorkerPort } from "../journal/worker-port.ts";
+import { endedWorkersLeak } from "../late-load.ts";
 import {
   attribute,
   batchHeaderBytes,
@@ -49,7 +50,7 @@ const searchesMax = 16;
 /** At the Worker, so that it need not wait for the next. */
 const callsMax = 2;
 /** The Worker holds the batch that it unpacked last. */
-const restMs = 10_000;
+const restMs = endedWorkersLeak ? Infinity : 10_000;
 /** To find that there is no room has made 18 MB of garbage. Without a pause, a hundred such batches took a core and 70 MB. */
 const refusalMs = 200;
 

@@ -20,3 +20,14 @@ test("a task and a pull query whose process cannot be started say why", async ()
     code: "overloaded",
   });
 });
+
+test("on Deno, where ended runs keep descriptors, the process then makes way for a new one", async () => {
+  const deno = "node_modules/deno/deno run -A --no-lock test/jobs/no-descriptors-deno.ts";
+  await using child = Bun.spawn(["sh", "-c", `ulimit -n 256; exec ${deno}`], {
+    cwd: join(import.meta.dir, "../.."),
+    timeout: 25_000,
+  });
+  expect(await new Response(child.stdout).text()).toContain("no file descriptors left");
+  await child.exited;
+  expect(child.signalCode).toBe("SIGKILL");
+}, 30_000);
