@@ -70,6 +70,10 @@ export class Child {
     return this.#isDead;
   }
 
+  get runs(): number {
+    return this.#runs.size;
+  }
+
   start(setup: WorkerSetup, events: RunEvents): Run {
     const number = ++this.#lastRun;
     const send = (message: ToWorker): void => {

@@ -1,17 +1,19 @@
 // The child processes of a node, by name, and the memory that they may take.
 //
 // Promise: none stays above --job-memory for more than a beat, and all together not above half of the machine. For the sum,
-// whoever takes the most pays: its largest process is killed, and it gets no further one. Left to others: starting anew.
+// whoever takes the most pays: its largest process is killed, and its further tasks share one. Refusing them would be for
+// good: a task takes several times as much alone, and never goes back to the common process. Left to others: starting anew.
 
 import { totalmem } from "node:os";
 import process from "node:process";
-import { Fault } from "../errors.ts";
 import type { Child } from "./child.ts";
 
-type Measured = Pick<Child, "memoryBytes" | "isDead" | "kill">;
+type Measured = Pick<Child, "memoryBytes" | "runs" | "isDead" | "kill">;
 
 /** What a process with one Worker takes at least. It counts so while it starts. */
 const startBytes = 64 * 2 ** 20;
+/** What must be free for one more. A smaller one that was killed for the sum leaves less, so its task does not try that again. */
+const roomBytes = 3 * startBytes;
 
 export class Children<One extends Measured = Child> {
   readonly #spawn: (measured: () => void) => One;
@@ -30,13 +32,12 @@ export class Children<One extends Measured = Child> {
     this.#allBytesMax = Math.max(eachBytesMax, machineBytes / 2);
   }
 
-  /** Starts it unless it runs. Its memory counts against `owner`. Throws the Fault overloaded. */
+  /** Starts it unless it runs. Its memory counts against `owner`. Without room it is the one that its owner's tasks share. */
   get(name: string, owner: string): One {
     for (const [known, { child }] of this.#all) if (child.isDead) this.#all.delete(known);
     const running = this.#all.get(name);
     if (running !== undefined) return running.child;
-    if (this.#overdrawn(owner) === owner)
-      throw new Fault("overloaded", `It gets no process: ${this.#shortage(owner)}`);
+    if (name !== owner && this.#overdrawn(owner) === owner) return this.get(owner, owner);
     const child: One = this.#spawn(() => this.#limit(child));
     this.#all.set(name, { child, owner });
     return child;
@@ -51,14 +52,17 @@ export class Children<One extends Measured = Child> {
       measured.kill(`took more than the ${megabytes(this.#eachBytesMax)} MB of --job-memory`);
     const owner = this.#overdrawn();
     if (owner === null) return;
-    const own = this.#alive().filter((one) => one.owner === owner);
-    const [largest] = own.toSorted((a, b) => b.child.memoryBytes - a.child.memoryBytes);
-    largest?.child.kill(`was ended: ${this.#shortage(owner)}`);
+    const shared = this.#all.get(owner)?.child;
+    // The shared one counts by the task, and for one more: only moving tasks into it saves memory.
+    const size = (one: One): number => one.memoryBytes / (one === shared ? one.runs + 1 : 1);
+    const own = this.#alive().flatMap((one) => (one.owner === owner ? [one.child] : []));
+    const [largest] = own.toSorted((a, b) => size(b) - size(a));
+    largest?.kill(`was ended: ${this.#shortage(owner)}`);
   }
 
   /** Who takes the most, if all together take too much. `starting`: the owner of one more process. */
   #overdrawn(starting?: string): string | null {
-    const taken = new Map(starting === undefined ? [] : [[starting, startBytes]]);
+    const taken = new Map(starting === undefined ? [] : [[starting, roomBytes]]);
     for (const { child, owner } of this.#alive())
       taken.set(owner, (taken.get(owner) ?? 0) + Math.max(child.memoryBytes, startBytes));
     if (taken.values().reduce((sum, bytes) => sum + bytes, 0) <= this.#allBytesMax) return null;

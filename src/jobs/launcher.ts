@@ -30,7 +30,7 @@ export interface Launch extends Omit<Transient, "isLasting">, RunEvents {
   readonly task: WorkerSetup["task"];
   /** For quotas and the audit log. */
   readonly clientId: string;
-  /** Runs that name the same one share a process. null: it gets its own, which counts against its principal. */
+  /** Runs that name the same one share a process. null: its own while there is room, which counts against its principal. */
   readonly processName: string | null;
 }
 
@@ -49,7 +49,7 @@ export class Launcher {
     );
   }
 
-  /** Rejects when the node stops, or the system has no port, process or memory to give. */
+  /** Rejects when the node stops, or the system has no port or process to give. */
   async start(launch: Launch): Promise<Run> {
     const { security, permissions } = this.#parts;
     const { kind, task, principal, narrowed = null, subject = null, clientId, host } = launch;

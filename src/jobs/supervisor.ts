@@ -1,7 +1,7 @@
 // One task on this node, through all of its runs: started, stopped, and started anew after a back-off, for ever.
 //
 // Promise: at most one run at a time. A task that was in two processes when they died gets one of its own, so that it takes
-// nobody along a third time. Left to others: which tasks belong here (local-tasks.ts).
+// nobody along a third time. Left to others: which tasks belong here (local-tasks.ts), whether there is room for that (children.ts).
 
 import { mkdirSync } from "node:fs";
 import { Fault } from "../errors.ts";

@@ -7,6 +7,7 @@ const mb = 2 ** 20;
 
 class Fake {
   memoryBytes = 0;
+  runs = 0;
   why: string | null = null;
   readonly #measured: () => void;
 
@@ -52,8 +53,20 @@ test("above half of the machine, who takes the most loses its largest process, t
 
 test("processes that start at once count before they have told, and leave a place to others", () => {
   const children = childrenOn(2_000);
-  const eves = Array.from({ length: 15 }, (_, at) => children.get(`e${at}`, "User:eve"));
-  expect(() => children.get("e15", "User:eve")).toThrow("It gets no process");
-  expect(children.get("b", "User:bob").grow(70).isDead).toBe(false);
-  expect(eves.filter((one) => one.isDead)).toHaveLength(1);
+  const eves = new Set(Array.from({ length: 99 }, (_, at) => children.get(`e${at}`, "User:eve")));
+  expect(eves.size).toBe(14);
+  expect(children.get("b", "User:bob").grow(150).isDead).toBe(false);
+  expect([...eves].filter((one) => one.isDead)).toHaveLength(1);
+});
+
+test.each([9, 10, 11, 20, 45])("%d tasks that fit into one process all come to run", (count) => {
+  const children = childrenOn(2_000);
+  const places: (Fake | undefined)[] = Array.from({ length: count });
+  for (let beat = 0; beat < 30; beat++) {
+    for (const [at, place] of places.entries())
+      if (place?.isDead !== false) (places[at] = children.get(`a${at}`, "User:ann")).runs += 1;
+    // Later ones are a little larger, so that a process of one task may be the largest.
+    for (const place of new Set(places)) place!.grow(95 + 8 * place!.runs + beat / 10);
+  }
+  expect(places.filter((place) => place!.isDead)).toEqual([]);
 });
