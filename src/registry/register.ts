@@ -182,10 +182,10 @@ async function evolved(means: Means, given: SubjectContent, wanted: number): Pro
       `Version is not one more than previous version: it must be ${version}, got ${wanted}`,
     );
   const inherited = withInherited(state, given);
-  checkContractSize(inherited);
   const isNoted = wanted !== 0 || inherited.metadata?.properties?.[versionProperty] !== undefined;
   const note = isNoted ? { properties: { [versionProperty]: String(version) } } : undefined;
   const content = { ...inherited, metadata: mergeMetadata(inherited.metadata, note) };
+  checkContractSize(content);
   const reasons = await incompatibilities(means, content, state.live(subject));
   if (reasons.length > 0)
     fail(
