@@ -157,6 +157,18 @@ test("who follows an outer join of windows gets the bounds from either side", as
   expect(await outOf(sandbox)).toEqual(["[7,0,3600000,1]"]);
 });
 
+test.each(["LEFT", "FULL"])(
+  "and where only the missing side of a %s JOIN selects them",
+  async (type) => {
+    const hourly = "COUNT(*) AS n FROM s WINDOW TUMBLING (SIZE 1 HOUR)";
+    const sandbox = await after(`
+    CREATE VIEW out AS SELECT x.n FROM (SELECT a, ${hourly} GROUP BY a) x
+      ${type} JOIN (SELECT a, WINDOWSTART, WINDOWEND, ${hourly} WHERE b = 1 GROUP BY a) y ON x.a = y.a;
+    INSERT INTO s VALUES (7, 2, 0);`);
+    expect(await outOf(sandbox)).toEqual(["[0,3600000,1]"]);
+  },
+);
+
 test("ID does not take the value of a field id", async () => {
   const sandbox = await after(`
     CREATE STREAM one ("id" INT) ${topic("t")};

@@ -13,14 +13,16 @@ import { source } from "../../dataflow/ports.ts";
 import { toTable } from "../../dataflow/to-table.ts";
 import { window, type Windows } from "../../dataflow/window.ts";
 import { compileAggregate, compileTableFunction, type Aggregate } from "../calls.ts";
+import { windowBounds } from "../catalogue.ts";
 import { compile, compileCondition, compileRow } from "../compile.ts";
 import type { Expression } from "../syntax.ts";
-import { typesIn, type Row, type Value } from "../types.ts";
+import { BIGINT, typesIn, type Row, type Value } from "../types.ts";
 import { canonical } from "../values.ts";
 import { nodesOf } from "../walk.ts";
 import { joinGraceOf } from "./joins.ts";
 import { topicReader } from "./records.ts";
 import {
+  column,
   isAmong,
   scopeOf,
   type Aggregation,
@@ -48,7 +50,7 @@ export function flowOf(step: Step, wiring: Wiring): Flow<Row> {
     case "filter":
       return filtering(step, wiring);
     case "project":
-      return mapValues(flowOf(step.input, wiring), rowOf(step.expressions, step.input, wiring));
+      return projecting(step, wiring);
     case "rekey":
       return rekeying(step, wiring);
     case "explode":
@@ -103,6 +105,21 @@ function filtering(step: StepOf<"filter">, wiring: Wiring): Flow<Row> {
     if (change.before !== undefined || after !== undefined)
       send(withValues(change, change.before, after));
   });
+}
+
+/** A view's bounds are those of its row's window: a column of that name is NULL where its side of a join is missing. */
+function projecting(
+  { input, expressions, view, window }: StepOf<"project">,
+  wiring: Wiring,
+): Flow<Row> {
+  const flow = flowOf(input, wiring);
+  if (view === undefined || window === undefined)
+    return mapValues(flow, rowOf(expressions, input, wiring));
+  const bounds = windowBounds.map((name) => ({ expression: column(name), type: BIGINT }));
+  const evaluate = rowOf(expressions, { ...input, slots: [...bounds, ...input.slots] }, wiring);
+  return mapValues(flow, (row, { window: own }) =>
+    evaluate([own?.start ?? null, own?.end ?? null, ...row]),
+  );
 }
 
 /** A record without a value keeps the parts of the new key that the old one alone decides. */

@@ -235,13 +235,16 @@ function recomputed(view: Source, alias: string, context: Context): Input {
     named: new Map(),
     dialect: "standard",
   });
-  const held = step.slots.map(({ expression }) => expression);
-  const bounds = windowBounds.flatMap((name) => {
-    const args = held.filter((each) => each.kind === "column" && each.name === name);
-    // Either side of an outer join may be missing.
-    const expression: Expression = args[1] ? { kind: "call", name: "COALESCE", args } : args[0];
-    return step.window && expression ? [{ expression, type: BIGINT, name, starred: true }] : [];
-  });
+  // Not where no slot has them: stored queries keep rows without these columns.
+  const bounds = windowBounds
+    .filter(
+      (name) =>
+        step.window &&
+        step.slots.some(
+          ({ expression }) => expression.kind === "column" && expression.name === name,
+        ),
+    )
+    .map((name) => ({ expression: column(name), type: BIGINT, name, starred: true }));
   const own = (columns: readonly Column[]): Output[] =>
     columns.flatMap(({ name }) => outputs.filter((output) => output.name === name));
   const input = selected(
