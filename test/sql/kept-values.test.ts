@@ -60,6 +60,19 @@ test.each([
   expect(sandbox.read("OUT")[1].key).toBeNull();
 });
 
+test.each([
+  "s FULL JOIN t WITHIN 1 HOUR",
+  "t FULL JOIN s WITHIN 1 HOUR",
+  "t RIGHT JOIN s WITHIN 1 HOUR",
+  "s LEFT JOIN t WITHIN 1 HOUR",
+])("so does the ROWKEY that a join makes: %s", async (join) => {
+  const sandbox = await after(`
+    CREATE STREAM t (a INT, b INT) ${topic("t")};
+    CREATE STREAM out AS SELECT ROWKEY, ROWKEY_1, v FROM ${join} ON s.a + 1 = t.a + 0 AND s.b + 0 = t.b + 0;
+    INSERT INTO s VALUES (1, NULL, 3), (NULL, NULL, 4);`);
+  expect(await outOf(sandbox)).toEqual(["[2,null,3]", "[null,null,4]"]);
+});
+
 test.each(["JSON", "PROTOBUF"])("a subquery's NULL group gives no %s record", async (format) => {
   const sandbox = await after(`
     CREATE TABLE out WITH (format='${format}') AS SELECT * FROM (SELECT a, SUM(v) AS n FROM s GROUP BY a);

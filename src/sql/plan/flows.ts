@@ -231,11 +231,18 @@ function windowsOf(windows: NonNullable<Aggregation["windows"]>): Windows {
 function joining(step: Joining, wiring: Wiring): Flow<Row> {
   const { within, foreignKey, addedKeys } = step;
   const [noLeft, noRight] = [nulls(step.left.slots.length), nulls(step.right.slots.length)];
-  const join = (left = noLeft, right = noRight, { key }: Pick<Change, "key">): Row => [
-    ...left,
-    ...right,
-    ...addedKeys.map((at) => (key as Row | null)?.[at] ?? null),
-  ];
+  const [keyOfLeft, keyOfRight] = [step.left, step.right].map((side) =>
+    rowOf(
+      addedKeys.map((at) => side.key[at].spellings[0]),
+      side,
+      wiring,
+    ),
+  );
+  const join = (left = noLeft, right = noRight, { key }: Pick<Change, "key">): Row => {
+    if (key !== null) return [...left, ...right, ...addedKeys.map((at) => (key as Row)[at])];
+    // joinSide() has taken it away, though it may be NULL only in part.
+    return [...left, ...right, ...(left === noLeft ? keyOfRight(right) : keyOfLeft(left))];
+  };
   const [left, right] = [joinSide(step, "left", wiring), joinSide(step, "right", wiring)];
   const plain = step.type === "inner" ? "inner" : "left";
   if (foreignKey !== undefined) {
