@@ -20,6 +20,7 @@ const twice: Entry[] = [1, 2].map((n) => [{ a: 1 }, { b: n, n }]);
 export function keysSuite(target: Target): void {
   unindexedTests(target);
   strayKeyTests(target);
+  wrongTableTests(target);
 }
 
 /** Its write() gives the failure. */
@@ -70,6 +71,7 @@ function strayKeyTests(target: Target): void {
       await query(`CREATE TABLE ${topic} (a INT, b INT, n INT, PRIMARY KEY (a, b))`);
       await query(`INSERT INTO ${topic} VALUES (1, 1, 0), (1, 2, 0)`);
       await using sink = await open(target, topic, { "insert.mode": mode });
+      expect(await sink.write([{ a: 1, b: 1 }, { n: 0 }])).toBe("no failure");
       for (const key of [{ a: 1 }, { n: 0 }, { a: 1, z: 1 }])
         for (const value of [{ n: 9 }, null])
           expect(await sink.write([key, value])).toMatch(/^DataError.*no unique index/);
@@ -94,5 +96,34 @@ function strayKeyTests(target: Target): void {
     await using sink = await open(target, "namesakes", { "use.reduction.buffer": "true" });
     const failure = await sink.write([{ z: 1 }, { b: 7 }], [{ a: 1 }, { n: 1 }]);
     expect(failure).toStartWith("DataError");
+  });
+}
+
+function wrongTableTests(target: Target): void {
+  const { query } = target;
+  test.each([
+    ["upsert", { n: 1 }],
+    ["update", { n: 1 }],
+    ["insert", null],
+  ])("the task fails where no key has fitted the table: %s", async (mode, value) => {
+    const topic = `surrogate_${mode}`;
+    await query(`CREATE TABLE ${topic} (own INT PRIMARY KEY, a INT, n INT)`);
+    await using sink = await open(target, topic, { "insert.mode": mode });
+    expect(await sink.write([{ a: 1 }, value])).toMatch(/^Error.*no unique index.*pk\.fields/);
+  });
+
+  test("a stray key at a task's start stays the record's fault when its batch is halved", async () => {
+    await query("CREATE TABLE strays_first (a INT PRIMARY KEY, n INT)");
+    await using sink = await open(target, "strays_first");
+    const stray: Entry = [{ z: 1 }, { n: 1 }];
+    expect(await sink.write(stray, [{ a: 1 }, { n: 1 }])).toStartWith("DataError");
+    expect(await sink.write(stray)).toStartWith("DataError");
+  });
+
+  test.each(["u", "d"])("a captured table's new key fails the task: %s", async (op) => {
+    await using sink = await open(target, `rekeyed_${op}`, { "auto.create": "true" });
+    const event = { op, before: null, after: { a: 1, b: 1 }, source: {} };
+    expect(await sink.write([{ a: 1 }, { ...event, op: "c" }])).toBe("no failure");
+    expect(await sink.write([{ b: 1 }, event])).toMatch(/^Error.*no unique index/);
   });
 }

@@ -17,7 +17,7 @@ export interface Change {
   readonly key: readonly Member[];
   /** Without those of the key. */
   readonly others: readonly Member[];
-  /** Its row is a change event's. */
+  /** It is a change event's. */
   readonly isCaptured?: boolean;
   /** Of an update that stands for an upsert: what to say if it finds no row. */
   readonly faultIfMissing?: string | undefined;
@@ -34,9 +34,10 @@ export function changeOf(record: SinkRecord, context: SqlSinkContext): Change | 
   if (event?.op === "m") return null;
   if (event?.op === "t")
     return config["truncate.enabled"] ? { table, kind: "truncate", key: [], others: [] } : null;
+  const isCaptured = event !== null;
   if (record.value === null || event?.op === "d")
     return config["delete.enabled"]
-      ? { table, kind: "delete", key: keyOf(record, [], config), others: [] }
+      ? { table, kind: "delete", key: keyOf(record, [], config), others: [], isCaptured }
       : null;
   const row = event
     ? { schema: rowSchemaOf(record.valueSchema), value: event.after }
@@ -67,7 +68,7 @@ export function changeOf(record: SinkRecord, context: SqlSinkContext): Change | 
     kind: isPartial ? "update" : config["insert.mode"],
     key,
     others,
-    isCaptured: event !== null,
+    isCaptured,
     faultIfMissing: isPartial ? lack : undefined,
   };
 }

@@ -9,7 +9,19 @@ import { columnOf, select, type Database, type Dialect, type Table } from "./dat
 import type { SinkSettings } from "./sink-settings.ts";
 
 /** The names of the columns of each unique index; null: it is a view, whose table has them. */
-export type TableKeys = readonly (readonly string[])[] | null;
+type TableKeys = readonly (readonly string[])[] | null;
+
+export interface KeyedTable {
+  readonly table: Table;
+  readonly keys: TableKeys;
+}
+
+interface KeyRules {
+  readonly dialect: Dialect;
+  readonly config: SinkSettings;
+  /** The task has seen a key that fits this table. */
+  readonly hasFitted: boolean;
+}
 
 /** Without those that have a part which no record can name: an expression, a hidden column. */
 export async function keysOf(
@@ -25,27 +37,42 @@ export async function keysOf(
     .filter((names): names is string[] => !names.includes(undefined));
 }
 
-/** Of the first change whose key does not fit. It is a DataError only where another record's key might. */
+/** Of the first change whose key does not fit. It is a DataError only where another record's key has fitted: else the table or the
+ *  settings are wrong, and a tolerant task would pass over everything. A change event's key is that of all its table's rows. */
 export function keyFault(
-  { table, keys }: { readonly table: Table; readonly keys: TableKeys },
+  { table, keys }: KeyedTable,
   changes: readonly Change[],
-  { dialect, config }: { readonly dialect: Dialect; readonly config: SinkSettings },
+  { dialect, config, hasFitted }: KeyRules,
 ): Error | null {
   if (keys === null) return null;
   const mayDiffer =
     keys.length > 0 && config["pk.mode"] !== "kafka" && config["pk.fields"].length === 0;
-  const misfit = changes.find(({ kind, key }) => {
-    if (kind === "insert" || kind === "truncate" || (kind !== "upsert" && !mayDiffer)) return false;
-    const names = key.map(({ name }) => columnOf(table, name)?.name);
-    const mayHaveMore = kind !== "upsert" || dialect.upsertsByAnyIndex;
-    return !keys.some(
-      (index) =>
-        index.every((name) => names.includes(name)) &&
-        (mayHaveMore || names.every((name) => index.includes(name!))),
-    );
+  const misfit = changes.find((change) => {
+    const { kind } = change;
+    const isChecked = kind === "upsert" || (mayDiffer && (kind === "update" || kind === "delete"));
+    return isChecked && !fits({ table, keys }, change, dialect);
   });
   if (misfit === undefined) return null;
   const fields = misfit.key.map(({ name }) => name).join(", ");
-  const fault = `Cannot ${misfit.kind} a row of ${table.name}: it has no unique index of the key (${fields.slice(0, 300)}). Create one, or see to pk.mode and pk.fields`;
-  return mayDiffer ? new DataError(fault) : new Error(fault);
+  const cure =
+    misfit.kind === "upsert"
+      ? "see to pk.mode and pk.fields"
+      : `name the key's fields in pk.fields to ${misfit.kind} all rows that match`;
+  const fault = `Cannot ${misfit.kind} a row of ${table.name}: it has no unique index of the key (${fields.slice(0, 300)}). Create one, or ${cure}`;
+  return mayDiffer && hasFitted && !misfit.isCaptured ? new DataError(fault) : new Error(fault);
+}
+
+/** Whether a unique index finds the change's row. */
+export function fits(
+  { table, keys }: KeyedTable,
+  { kind, key }: Change,
+  { upsertsByAnyIndex }: Dialect,
+): boolean {
+  const names = key.map(({ name }) => columnOf(table, name)?.name);
+  const mayHaveMore = kind !== "upsert" || upsertsByAnyIndex;
+  return (keys ?? []).some(
+    (index) =>
+      index.every((name) => names.includes(name)) &&
+      (mayHaveMore || names.every((name) => index.includes(name!))),
+  );
 }

@@ -16,7 +16,7 @@ import {
   type Table,
 } from "./database.ts";
 import type { SinkSettings } from "./sink-settings.ts";
-import { keyFault, keysOf, type TableKeys } from "./table-keys.ts";
+import { fits, keyFault, keysOf, type KeyedTable } from "./table-keys.ts";
 
 /** The path under which the database has this table; null: it has none. */
 export async function findTable(
@@ -38,7 +38,9 @@ export async function findTable(
 export class Tables {
   readonly #database: Database;
   readonly #config: SinkSettings;
-  readonly #known = new Map<string, { readonly table: Table; readonly keys: TableKeys }>();
+  readonly #known = new Map<string, KeyedTable>();
+  /** Those that some key has fitted, also one of a batch that was refused and comes again in halves. */
+  readonly #fitted = new Set<string>();
 
   constructor(database: Database, config: SinkSettings) {
     this.#database = database;
@@ -50,18 +52,17 @@ export class Tables {
   async readyFor(changes: readonly Change[]): Promise<Table | null> {
     const [{ table: path }] = changes;
     const known = this.#known.get(path.join("."));
-    const rules = { dialect: this.#database.dialect, config: this.#config };
-    if (known && missingIn(known.table, changes).length === 0 && !keyFault(known, changes, rules))
+    if (known && missingIn(known.table, changes).length === 0 && !this.#keyFault(known, changes))
       return known.table;
     const writes = changes.filter(({ kind }) => kind !== "delete" && kind !== "truncate");
     const found = await findTable(this.#database, path);
     if (found === null && writes.length === 0) return null;
     const stored = found ?? (await this.#create(writes));
-    const narrow = await this.#describe(quotedTable(rules.dialect, stored));
+    const narrow = await this.#describe(quotedTable(this.#database.dialect, stored));
     const findsRows = this.#config["insert.mode"] !== "insert" || this.#config["delete.enabled"];
     const keys = findsRows ? await keysOf(this.#database, narrow, stored) : [];
     // First, or a stray key would leave its columns behind.
-    const fault = keyFault({ table: narrow, keys }, changes, rules);
+    const fault = this.#keyFault({ table: narrow, keys }, changes);
     if (fault !== null) throw fault;
     const table = await this.#widen(narrow, changes);
     this.#known.set(path.join("."), { table, keys });
@@ -74,6 +75,14 @@ export class Tables {
     const now = await this.#describe(before.name);
     this.#known.set(path, { table: now, keys });
     return JSON.stringify([...now.columns]) !== JSON.stringify([...before.columns]);
+  }
+
+  #keyFault(keyed: KeyedTable, changes: readonly Change[]): Error | null {
+    const { dialect } = this.#database;
+    const { name } = keyed.table;
+    const hasFitted = this.#fitted.has(name) || changes.some((one) => fits(keyed, one, dialect));
+    if (hasFitted) this.#fitted.add(name);
+    return keyFault(keyed, changes, { dialect, config: this.#config, hasFitted });
   }
 
   /** Gives its path. */
