@@ -460,6 +460,26 @@ function uniqueTest(target: Target): void {
     expect(await write({ c: "names" })).toStartWith('error: relation "absent"');
   });
 
+  test.if(target.kind === "postgres")("a plan's error is not, if it lists the values", async () => {
+    await target.query(`CREATE TABLE planned (id INT); CREATE VIEW planning AS SELECT * FROM planned;
+      CREATE USER telling SUPERUSER; ALTER USER telling SET log_parameter_max_length_on_error = 9`);
+    const settings = {
+      ...target.connection,
+      "connection.user": "telling",
+      "insert.mode": "upsert",
+      "pk.mode": "record_value",
+    };
+    const records = [{ topic: "planning", value: { id: 1 } }];
+    expect(await failureOf(writeSink(sqlSink, settings, records))).toMatch(/^error.*no unique/);
+  });
+
+  test.if(target.kind === "postgres")("nor is a setting that the server refuses", async () => {
+    const url = `${target.connection["connection.url"]}?currentSchema=two%20words`;
+    const settings = { ...target.connection, "connection.url": url, "offsets.table": "" };
+    const records = [{ topic: "unset", value: { id: 1 } }];
+    expect(await failureOf(writeSink(sqlSink, settings, records))).toMatch(/^Error.*search_path/);
+  });
+
   test("a key of which no table can be made is the record's fault", async () => {
     const settings = { ...target.connection, "auto.create": "true", "pk.mode": "record_key" };
     const key = Object.fromEntries(Array.from({ length: 33 }, (_, at) => [`k${at}`, at]));

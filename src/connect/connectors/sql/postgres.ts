@@ -47,10 +47,11 @@ const dialect: Omit<Dialect, "begin"> = {
   hasEras: true,
   onConflict: onConflictOfPostgres,
   uniqueIndexes: (schema, table) => [
+    // indoption has an entry for each part but those of INCLUDE; PostgreSQL 10 lacks their count, indnkeyatts.
     `SELECT indexrelid::text, attname::text FROM pg_index
       CROSS JOIN LATERAL unnest(indkey) WITH ORDINALITY AS part (num, place)
       LEFT JOIN pg_attribute ON attrelid = indrelid AND attnum = num
-      WHERE indrelid = $1::text::regclass AND indisunique AND indisvalid AND indpred IS NULL AND place <= indnkeyatts
+      WHERE indrelid = $1::text::regclass AND indisunique AND indisvalid AND indpred IS NULL AND place <= array_length(indoption, 1)
       UNION ALL SELECT NULL, NULL FROM pg_class WHERE oid = $1::text::regclass AND relkind = 'v'`,
     [quotedTable(dialect, schema === null ? [table] : [schema, table])],
   ],
@@ -89,6 +90,13 @@ const numberCasts: Readonly<Record<number, string>> = {
   791: "::numeric[]::money[]",
 };
 
+/** Old servers lack the second. CockroachDB refuses the first in SET, and in current_setting() even where it may be missing. */
+const optionalSettings: Readonly<Record<string, string>> = {
+  array_nulls: "on",
+  // Else any error names the placeholders, and explain() would blame a value.
+  log_parameter_max_length_on_error: "0",
+};
+
 /** Of a statement. While binding, the server reads the cells and makes its plan; no trigger has run yet. */
 type Step = "binding" | "other";
 
@@ -107,6 +115,8 @@ export async function connect(server: Server): Promise<Database> {
   try {
     await inTime(client.connect(), server, close);
     const settings = await inTime(settingsOf(client, server), server, close);
+    // Later their refusal would pass for a record's fault.
+    await inTime(client.query(`BEGIN; ${settings}; ROLLBACK`), server, close);
     return databaseOf(client, server, { settings, close });
   } catch (thrown) {
     close();
@@ -116,12 +126,14 @@ export async function connect(server: Server): Promise<Database> {
 
 /** For one transaction: a pooler may give the session to an application next, whose rows would then go to our schema. */
 async function settingsOf(client: Client, { schema, timeoutMs }: Server): Promise<string> {
-  // CockroachDB refuses this name in SET, and in current_setting() even where it may be missing.
-  const { rows } = await client.query("SELECT 1 FROM pg_settings WHERE name = 'array_nulls'");
+  const names = Object.keys(optionalSettings).map((name) => `'${name}'`);
+  const { rows } = await client.query<{ name: string }>(
+    `SELECT name FROM pg_settings WHERE name IN (${names.join()})`,
+  );
   return `SET LOCAL TimeZone = UTC; SET LOCAL DateStyle = ISO; SET LOCAL IntervalStyle = postgres;
     SET LOCAL bytea_output = hex; SET LOCAL extra_float_digits = 3;
     SET LOCAL idle_in_transaction_session_timeout = ${timeoutMs}; SET LOCAL statement_timeout = ${2 * timeoutMs}
-    ${rows.length === 0 ? "" : "; SET LOCAL array_nulls = on"}
+    ${rows.map(({ name }) => `; SET LOCAL ${name} = ${optionalSettings[name]}`).join("")}
     ${schema === null ? "" : `; SELECT set_config('search_path', ${client.escapeLiteral(schema)}, true)`}`;
 }
 
