@@ -106,6 +106,24 @@ async function commit(parts: Parts, topics: readonly TopicState[], changes: read
   }
 }
 
+/** For a topic that gets the records of another. No switch or mirror takes these away: they are this cluster's own. */
+export async function extendDenials(
+  parts: MirrorParts,
+  { from, to }: { readonly from: string; readonly to: string },
+): Promise<void> {
+  const denials = [...parts.security.rows(aclTable).values()]
+    .filter(({ resourceType, permission }) => resourceType === "topic" && permission === "deny")
+    .filter((acl) => appliesTo(acl, from) && !appliesTo(acl, to))
+    .map((acl): Acl => ({ ...acl, patternType: "literal", name: to }));
+  for (const some of portions(denials, aclsPerCommand)) {
+    await changeRows(
+      parts,
+      some.map((acl) => aclTable.put(keyOf(acl), acl)),
+    );
+    for (const acl of some) parts.security.audit.changed(theNode, "acl.add", { ...acl });
+  }
+}
+
 /** By key: one literal ACL for each of the names that one of `acls` applies to. */
 export function narrowed(acls: Iterable<Acl>, names: Names): Map<string, Acl> {
   const found = new Map<string, Acl>();

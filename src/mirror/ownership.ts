@@ -17,6 +17,7 @@ import { chosenFactor } from "../cluster/layout.ts";
 import type { TopicOwner } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, granted } from "../errors.ts";
+import { extendDenials } from "./acls.ts";
 import type { Span } from "./fingerprints.ts";
 import { withTakeover } from "./history.ts";
 import { appendPage, readPages } from "./pages.ts";
@@ -147,11 +148,13 @@ async function keepTails(link: Link, topic: TopicState, tails: readonly Span[]):
   });
 }
 
-async function tailTopic({ broker }: Link, topic: TopicState): Promise<TopicState> {
+async function tailTopic(link: Link, topic: TopicState): Promise<TopicState> {
+  const { broker } = link;
   const name = `${topic.name.slice(0, 230)}.diverged-${topic.owner!.epoch}`;
   const originId = `tail of ${topic.topicId}`;
   const there = broker.controller.state.topic(name);
   if (there?.owner?.originId === originId) return there;
+  await extendDenials(link, { from: topic.name, to: name });
   const only = topic.configs["placement.only"];
   const configs = { ...keepingAll, ...(only && { "placement.only": only }) };
   const owner = { ...topic.owner!, originId, mirror: "", history: [], wanted: null, revision: 1 };

@@ -6,7 +6,7 @@ import { Remote } from "../../src/mirror/remote.ts";
 import * as acls from "../../src/security/acls.ts";
 import { theNode } from "../../src/security/principals.ts";
 import { aclOf } from "../security/secure-node.ts";
-import { commit, mirrored, switchTo } from "./two-sites.ts";
+import { commit, mirrored, switchTo, write } from "./two-sites.ts";
 
 test.each(["literal", "prefixed"] as const)(
   "a %s ACL finds its names without trying all",
@@ -60,6 +60,21 @@ test.each(["follows", "is deleted"])(
     expect(told()).toEqual([]);
   },
 );
+
+const denial = (who: string, name: string) =>
+  ({ ...aclOf(who, "read", "topic", name), permission: "deny" }) as const;
+
+test("who is denied a topic is denied the records that are set aside from it", async () => {
+  const { world, a, b } = await mirrored();
+  const others = [denial("y", "t*"), denial("z", "u"), aclOf("z", "read", "topic", "t")];
+  await world.until(acls.addAcls(a.security, theNode, [denial("x", "t"), ...others]));
+  await world.until(b.mirrors.promote("m", b.endpoint));
+  await write(a, "lost");
+  await a.cluster.eventually("the topic", () => a.broker.topics.named("t.diverged-1") !== null);
+  expect(acls.findAcls(a.security, { name: "t.diverged-1" }).map(acls.aclText)).toEqual([
+    "deny User:x read topic literal t.diverged-1 from *",
+  ]);
+});
 
 test("a source plants no ACL but of topics and groups", () => {
   const all = resourceTypes.map((type) => aclOf("x", "all", type, "*"));
