@@ -155,14 +155,13 @@ export class Mirrors {
     granted(await parts.broker.cluster.catchUp());
     const mirror = parts.security.rows(mirrorTable).get(name);
     if (mirror === undefined && topicsOf(parts, name).length === 0) throw unknownMirror(name);
+    // First, for it may refuse.
+    const linked = mirror && { ...mirror, back: sealed(parts, back) };
     const groupsAhead = await moveBack(parts, groupsAheadOf(parts, name));
     if (groupsAhead.length > 0)
       parts.warn("Groups may skip records after a promotion", { mirror: name, groupsAhead });
     const begun = await this.#want(name, "promote");
-    if (mirror !== undefined)
-      await changeRows(parts, [
-        mirrorTable.replace(name, mirror, { ...mirror, back: sealed(parts, back) }),
-      ]);
+    if (mirror && linked) await changeRows(parts, [mirrorTable.replace(name, mirror, linked)]);
     const promoted = topicsOf(parts, name).filter(({ owner }) => owner!.wanted === "promote");
     await mapBounded(promoted, (topic) =>
       takeOver(parts, topic).catch(async (thrown) => {

@@ -199,4 +199,11 @@ test("a key is stored sealed where the node has a seal.key, and a sealed one is 
   expect(stored.includes(key.slice(-20))).toBe(false);
   writeFileSync(file, b.node.security.rows(mirrorTable).get("dr")!.from.token!);
   expect(await run(b, `mirror create thief ${create}`)).toContain("not sealed");
+  // A promotion that cannot store its key takes nothing over.
+  writeFileSync(file, b.admin);
+  writeFileSync(join(secrets, "seal.key"), "short");
+  const promote = `mirror promote dr --accept-loss --back-token-file ${file}`;
+  expect(await run(b, promote)).toContain("Cannot seal");
+  const { owner } = b.node.broker.controller.state.topic("orders")!;
+  expect(owner).toMatchObject({ epoch: 0, wanted: null });
 }, 60_000);
