@@ -1,8 +1,9 @@
 // The child processes of a node, by name, and the memory that they may take.
 //
 // Promise: none stays above --job-memory for more than a beat, and all together not above half of the machine. For the sum,
-// whoever takes the most pays: its largest process is killed, and its further tasks share one. Refusing them would be for
-// good: a task takes several times as much alone, and never goes back to the common process. Left to others: starting anew.
+// whoever takes the most loses its largest process. But a shared one would come back as large, so before that the tasks of others
+// move together. Tasks without room share a process by owner. Refusing them would be for good: a task takes several times as
+// much alone, and never goes back to the common process. Left to others: starting anew.
 
 import { totalmem } from "node:os";
 import process from "node:process";
@@ -20,6 +21,8 @@ export class Children<One extends Measured = Child> {
   readonly #eachBytesMax: number;
   readonly #allBytesMax: number;
   readonly #all = new Map<string, { readonly child: One; readonly owner: string }>();
+  /** Names that were ended to make room. They share even if there is room by then, or a hoarder could end them again and again. */
+  readonly #moving = new Set<string>();
 
   /** `measured`: to be called when the process has told its memory. */
   constructor(
@@ -37,7 +40,8 @@ export class Children<One extends Measured = Child> {
     for (const [known, { child }] of this.#all) if (child.isDead) this.#all.delete(known);
     const running = this.#all.get(name);
     if (running !== undefined) return running.child;
-    if (name !== owner && this.#overdrawn(owner) === owner) return this.get(owner, owner);
+    const shares = this.#moving.delete(name) || this.#overdrawn(owner) !== null;
+    if (shares && name !== owner) return this.get(owner, owner);
     const child: One = this.#spawn(() => this.#limit(child));
     this.#all.set(name, { child, owner });
     return child;
@@ -50,14 +54,28 @@ export class Children<One extends Measured = Child> {
   #limit(measured: One): void {
     if (measured.memoryBytes > this.#eachBytesMax)
       measured.kill(`took more than the ${megabytes(this.#eachBytesMax)} MB of --job-memory`);
-    const owner = this.#overdrawn();
-    if (owner === null) return;
-    const shared = this.#all.get(owner)?.child;
-    // The shared one counts by the task, and for one more: only moving tasks into it saves memory.
-    const size = (one: One): number => one.memoryBytes / (one === shared ? one.runs + 1 : 1);
-    const own = this.#alive().flatMap((one) => (one.owner === owner ? [one.child] : []));
-    const [largest] = own.toSorted((a, b) => size(b) - size(a));
-    largest?.kill(`was ended: ${this.#shortage(owner)}`);
+    for (let owner = this.#overdrawn(); owner !== null; owner = this.#overdrawn()) {
+      const shared = this.#all.get(owner)?.child;
+      // The shared one counts by the task, and for one more: only moving tasks into it saves memory.
+      const size = (one: One): number => one.memoryBytes / (one === shared ? one.runs + 1 : 1);
+      const own = this.#alive().flatMap((one) => (one.owner === owner ? [one.child] : []));
+      const [largest] = own.toSorted((a, b) => size(b) - size(a));
+      if (largest !== shared || !this.#moveTask(owner))
+        largest.kill(`was ended: ${this.#shortage(owner)}`);
+    }
+  }
+
+  /** Ends the process of one task whose owner has others, and is not `payer`. False: there is none. */
+  #moveTask(payer: string): boolean {
+    const byOwner = Map.groupBy(this.#alive(), ({ owner }) => owner);
+    for (const [name, { child, owner }] of this.#all) {
+      if (child.isDead || name === owner || owner === payer) continue;
+      if (byOwner.get(owner)!.length === 1) continue;
+      child.kill(`was ended, and its task will share one: ${this.#shortage(payer)}`);
+      this.#moving.add(name);
+      return true;
+    }
+    return false;
   }
 
   /** Who takes the most, if all together take too much. `starting`: the owner of one more process. */

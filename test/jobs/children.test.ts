@@ -59,14 +59,44 @@ test("processes that start at once count before they have told, and leave a plac
   expect([...eves].filter((one) => one.isDead)).toHaveLength(1);
 });
 
-test.each([9, 10, 11, 20, 45])("%d tasks that fit into one process all come to run", (count) => {
+/** `counts`: of tasks, by owner. Those of "tasks" are in the common process. Gives where each is after a while. */
+function settled(counts: Record<string, number>): Fake[] {
   const children = childrenOn(2_000);
-  const places: (Fake | undefined)[] = Array.from({ length: count });
+  const tasks = Object.entries(counts).flatMap(([owner, length]) =>
+    Array.from({ length }, (_, at) => [owner === "tasks" ? owner : owner + at, owner] as const),
+  );
+  const places: Fake[] = [];
   for (let beat = 0; beat < 30; beat++) {
-    for (const [at, place] of places.entries())
-      if (place?.isDead !== false) (places[at] = children.get(`a${at}`, "User:ann")).runs += 1;
+    for (const [at, task] of tasks.entries())
+      if (places.at(at)?.isDead !== false) (places[at] = children.get(...task)).runs += 1;
     // Later ones are a little larger, so that a process of one task may be the largest.
-    for (const place of new Set(places)) place!.grow(95 + 8 * place!.runs + beat / 10);
+    for (const place of new Set(places)) place.grow(95 + 8 * place.runs + beat / 10);
   }
-  expect(places.filter((place) => place!.isDead)).toEqual([]);
+  return places;
+}
+
+test.each<Record<string, number>>([
+  ...[9, 10, 11, 20, 45].map((ann) => ({ ann })),
+  { bob: 3, cy: 3, ann: 45 },
+  { ann: 45, bob: 3, cy: 3 },
+  { ann: 3, bob: 3, tasks: 45 },
+  { tasks: 45, ann: 4, bob: 4, cy: 4 },
+])("tasks that fit into a process for each owner all come to run: %j", (counts) => {
+  expect(settled(counts).filter((place) => place.isDead)).toEqual([]);
+});
+
+test("without room a task shares, though another owner takes more", () => {
+  const children = childrenOn(2_000);
+  for (const name of ["tasks", "transient-0"]) children.get(name, name).grow(450);
+  expect(children.get("a0", "ann")).toBe(children.get("a1", "ann"));
+});
+
+test("a task that has made room for a shared process shares, though that is gone by then", () => {
+  const children = childrenOn(2_000);
+  const anns = ["a0", "a1", "a2", "a3"].map((name) => children.get(name, "ann").grow(100));
+  children.get("b", "bob").grow(150);
+  const common = children.get("tasks", "tasks").grow(500);
+  expect([common, ...anns].map((one) => one.isDead)).toEqual([false, true, false, false, false]);
+  common.grow(501);
+  expect(children.get("a0", "ann")).toBe(children.get("ann", "ann"));
 });
