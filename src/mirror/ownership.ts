@@ -154,7 +154,8 @@ async function tailTopic(link: Link, topic: TopicState): Promise<TopicState> {
   const originId = `tail of ${topic.topicId}`;
   const there = broker.controller.state.topic(name);
   if (there?.owner?.originId === originId) return there;
-  await extendDenials(link, { from: topic.name, to: name });
+  // Where another topic has the name, createCopy() refuses.
+  if (there === null) await extendDenials(link, { from: topic.name, to: name });
   const only = topic.configs["placement.only"];
   const configs = { ...keepingAll, ...(only && { "placement.only": only }) };
   const owner = { ...topic.owner!, originId, mirror: "", history: [], wanted: null, revision: 1 };

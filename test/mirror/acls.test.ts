@@ -76,6 +76,20 @@ test("who is denied a topic is denied the records that are set aside from it", a
   ]);
 });
 
+test("a topic that is in the way of those records gets no denials", async () => {
+  const { world, a, b } = await mirrored();
+  await world.until(acls.addAcls(a.security, theNode, [denial("x", "t")]));
+  await world.until(a.broker.topics.create({ name: "t.diverged-1" }));
+  await world.until(b.mirrors.promote("m", b.endpoint));
+  await write(a, "lost");
+  await world.run(10_000);
+  const found = () => acls.findAcls(a.security, { name: "t.diverged-1" });
+  expect(found()).toEqual([]);
+  await world.until(a.broker.topics.delete("t.diverged-1"));
+  await a.cluster.eventually("the topic", () => a.broker.topics.named("t.diverged-1") !== null);
+  expect(found()).toHaveLength(1);
+});
+
 test("a source plants no ACL but of topics and groups", () => {
   const all = resourceTypes.map((type) => aclOf("x", "all", type, "*"));
   const found = narrowed(all, { topic: new Set(["kafka-cluster"]) });
