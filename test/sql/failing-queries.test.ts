@@ -70,3 +70,25 @@ test("a view whose query has not started is not ready, rather than unknown (ksql
     detail: expect.stringMatching(/SUMS.*SHOW QUERIES/),
   });
 }, 120_000);
+
+test("a query's problems, which may quote records, are only for who may read its inputs", async () => {
+  await using node = await startSecureNode();
+  const sql = sqlAt(node.url, node.admin);
+  await node.allow("eve", "describe", "topic", "*");
+  await node.allow("eve", "read", "topic", "view.sums");
+  const eve = sqlAt(node.url, await node.keyOf("eve"));
+  const queriesFor = async (who: typeof sql) => String(await who.rows("SHOW QUERIES"));
+  await sql.rows(`${orders} CREATE ${view}`);
+  const records = [{ key: "a", value: "planted" }];
+  await node.send(node.admin, "POST /v1/topics/orders/records", { records });
+  await eventually(
+    () => queriesFor(sql),
+    (text) => text.includes("planted"),
+  );
+  expect(await queriesFor(eve)).toMatch(/^(?!.*planted).*hidden/s);
+
+  await node.send(node.admin, "DELETE /v1/topics/orders");
+  expect(await answered(eve, warns)).toMatch(/fails \(hidden/);
+  await node.allow("eve", "read", "topic", "orders");
+  expect(await answered(eve, warns)).not.toContain("hidden");
+}, 120_000);

@@ -9,7 +9,7 @@ import { within } from "../../world.ts";
 import type { PersistentQuery } from "../catalogue.ts";
 import type { QueryFacts } from "./events.ts";
 import { factsOf } from "./queries.ts";
-import { showsQuery } from "./rights.ts";
+import { factsFor, showsQuery } from "./rights.ts";
 import type { ScriptParts } from "./script.ts";
 
 type Spec = JobSpec<PersistentQuery>;
@@ -19,7 +19,7 @@ const waitMsMax = 250;
 /** A node has one object for each revision of a query. */
 const looks = new WeakMap<Spec, { until: number; facts: Promise<QueryFacts | undefined> }>();
 
-/** For the sources of these names; null: no query is known to fail. Only who may see the query hears why. */
+/** For the sources of these names; null: no query is known to fail. Only who may see the query hears which. */
 export async function warningOfFailure(
   parts: ScriptParts,
   queries: readonly Spec[],
@@ -32,7 +32,7 @@ export async function warningOfFailure(
   const { config, principal } = specs[at];
   if (!showsQuery(parts.rights, config))
     return "These rows may be old: a query that leads to them fails. SHOW QUERIES tells its owner why";
-  const why = all[at]!.trace!.split("\n")[0];
+  const why = factsFor(parts.rights, all[at]!).trace!.split("\n")[0];
   const remake = config.role === "create" ? "CREATE OR REPLACE it" : "end it and make it again";
   const cure =
     principal === anonymous.principal && parts.owner.principal !== principal

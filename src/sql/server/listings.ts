@@ -5,7 +5,7 @@ import type { Jobs } from "../../jobs/job.ts";
 import { sourceNamed, type PersistentQuery, type Source } from "../catalogue.ts";
 import type { Listing, QueryFacts, SourceFacts } from "./events.ts";
 import { factsOf } from "./queries.ts";
-import { showsQuery, showsSource, type Rights } from "./rights.ts";
+import { factsFor, showsQuery, showsSource, type Rights } from "./rights.ts";
 import type { StoredCatalogue } from "./stored-catalogue.ts";
 
 export interface Lister {
@@ -50,7 +50,7 @@ export function queriesOf(
   const shown = stored.queries.filter(
     ({ config }) => isWanted(config) && showsQuery(rights, config),
   );
-  return Promise.all(shown.map((spec) => factsOf(jobs, spec)));
+  return Promise.all(shown.map(async (spec) => factsFor(rights, await factsOf(jobs, spec))));
 }
 
 export function listTopics({ broker, rights }: Lister, which: "topics" | "all topics"): Listing {

@@ -4,6 +4,7 @@
 //   to name a source, or see it      describe   its topic; of a view, view.NAME
 //   to compute a view again          describe   the topics that it reads
 //   to name a type, or see it        describe   sql.NAME
+//   to hear why a query fails        read       the topics that it reads
 //   to ask a view                    read       view.NAME
 //   to change NAME, or its queries   alter      sql.NAME
 //   to start a query                 read what it reads, write what it writes
@@ -13,6 +14,7 @@ import { topicOfView } from "../../views/table.ts";
 import type { Catalogue, CatalogueChange, PersistentQuery, Source } from "../catalogue.ts";
 import { planPull } from "../plan/transient.ts";
 import type { Statement } from "../syntax.ts";
+import type { QueryFacts } from "./events.ts";
 import { aclNameOf } from "./stored-catalogue.ts";
 
 export interface Rights {
@@ -32,6 +34,14 @@ export const showsQuery = (
   rights: Pick<Rights, "may">,
   { sink, reads }: PersistentQuery,
 ): boolean => [sink, ...reads].every((source) => showsSource(rights, source));
+
+/** Its trace and its warnings may quote a record. */
+export function factsFor(rights: Pick<Rights, "may">, facts: QueryFacts): QueryFacts {
+  const { query, trace, warnings } = facts;
+  if (query.reads.every((source) => rights.may("read", topicOf(source)))) return facts;
+  const hidden = "hidden: only who may read all its inputs hears why";
+  return { ...facts, trace: trace && hidden, warnings: warnings.map(() => hidden) };
+}
 
 /** Before it is planned: a refusal of the planner may tell a source's columns. */
 export function demandToName(rights: Rights, statement: Statement, catalogue: Catalogue): void {
