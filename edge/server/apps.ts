@@ -1,7 +1,8 @@
 // /v1/apps: Streams apps that the nodes run. Left to others: placing and restarting their tasks (src/jobs).
 
+import { theCluster } from "../../src/authorize.ts";
 import { granted, refuse } from "../../src/errors.ts";
-import type { JobName, JobSpec, NewJob } from "../../src/jobs/job.ts";
+import type { JobName, JobSpec, NewJob, TaskStatus } from "../../src/jobs/job.ts";
 import { appNameRule, isAppName } from "../../src/streams/runtime/run-options.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -69,7 +70,9 @@ export const appRoutes: readonly Route[] = [
     async handle(call) {
       const jobs = await jobsOf(call);
       const { spec } = granted(await jobs.get(nameOf(call)));
-      return call.json(200, { ...shown(spec), tasks: granted(await jobs.status(spec)).tasks });
+      const { tasks } = granted(await jobs.status(spec));
+      const told = call.may("alter", theCluster) ? tasks : tasks.map(withoutQuotes);
+      return call.json(200, { ...shown(spec), tasks: told });
     },
   }),
   route({
@@ -123,6 +126,12 @@ export const appRoutes: readonly Route[] = [
     },
   }),
 ];
+
+/** Like the log, a trace or a warning may show records. */
+function withoutQuotes(task: TaskStatus): TaskStatus {
+  const hidden = "hidden: only who may alter the cluster hears why";
+  return { ...task, trace: task.trace && hidden, warnings: task.warnings.map(() => hidden) };
+}
 
 const jobsOf = ({ services }: Pick<RouteContext, "services">) => nodePart(services, "jobs")();
 

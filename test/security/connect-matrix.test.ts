@@ -1,13 +1,14 @@
 // Every operation of Connect's REST API with every kind of credential, and whose rights a connector has.
 
 import { afterAll, expect, test } from "bun:test";
+import { gzipSync } from "node:zlib";
 import { operations } from "../../edge/server/connect/operations.ts";
 import { addAcls } from "../../src/security/acls.ts";
 import { theNode } from "../../src/security/principals.ts";
-import { connectAt, plugins } from "../connect/rest.ts";
+import { connectAt, eventually, plugins } from "../connect/rest.ts";
 import { aclOf, startSecureNode } from "./secure-node.ts";
 
-const node = await startSecureNode({ jobs: { plugins } });
+const node = await startSecureNode({ jobs: { plugins, allowDeploy: true } });
 afterAll(() => node.stop());
 node.security.failures.count = () => undefined;
 
@@ -50,6 +51,19 @@ test("a connector has the rights of who made it, and no more", async () => {
   await node.allow("ann", "all", "topic", "salaries");
   await ask("POST /connectors/count/tasks/0/restart");
   await task("count", ({ report }) => report["records"] === 3);
+}, 60_000);
+
+test("an app's trace, which may quote records, is only for who may see its log", async () => {
+  await node.allow("scraper", "describe", "cluster");
+  const code = gzipSync('throw new Error("planted")').toString("base64");
+  await node.send(node.admin, "PUT /v1/apps/a", { code, shards: 1 });
+  const statusFor = async (key: string) => await (await node.send(key, "GET /v1/apps/a")).text();
+  await eventually(
+    () => statusFor(node.admin),
+    (text) => text.includes("planted"),
+  );
+  expect(await statusFor(await node.keyOf("scraper"))).toContain('"trace":"hidden');
+  await node.send(node.admin, "DELETE /v1/apps/a");
 }, 60_000);
 
 test("a task's key ends with it", async () => {
