@@ -100,7 +100,7 @@ export class LocalTasks {
       stateFolder: join(this.#dir, folder),
       released: async () => (from === null ? undefined : await this.#takeOver(spec, name, from)),
       owns: async ({ revision }: JobSpec) => (await current()).owns({ ...name, revision }, nodeId),
-      failed: (detail: string) => warn("A task has failed", { ...name, detail }),
+      failed: (trace: string) => warn("A task has failed", { ...name, trace }),
       gone: () => {
         this.#tasks.delete(folder);
         this.#removeFolders();

@@ -26,6 +26,8 @@ const hidden = "(hidden)";
 const secretVariable = /SECRET|TOKEN|PASSW|KEY|INVITE|WEBHOOK|HEADERS|CREDENTIAL/i;
 /** A shorter one would take ordinary words out of the log. */
 const secretCharsMin = 6;
+/** The last field of its line, in either format. Why a task has failed may quote a record. */
+const traceField = /( trace=|,"trace":).*/s;
 
 const credentials: readonly (readonly [found: RegExp, left: string])[] = [
   [/-----BEGIN [A-Z ]*PRIVATE KEY-----[^"]*?(?:-----END [A-Z ]*-----|$)/g, hidden],
@@ -53,7 +55,7 @@ export function diagnosticsOf({ origins, env, lines }: DiagnosticsParts): Diagno
     [name, isShown ? withoutSecrets(values.join(", "), secrets) : hidden] as const;
   return {
     options: Object.fromEntries(given.map(told)),
-    log: lines.map((line) => withoutSecrets(line, secrets)),
+    log: lines.map((line) => withoutSecrets(line.replace(traceField, `$1${hidden}`), secrets)),
   };
 }
 

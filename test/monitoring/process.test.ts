@@ -6,6 +6,7 @@ import { targetOf } from "../../src/cli/node-visits.ts";
 import { withoutSecrets } from "../../src/monitoring/diagnostics.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { runLine } from "../cli/memory-terminal.ts";
+import { connectAt } from "../connect/rest.ts";
 import { startNodeProcess, type NodeProcessOptions } from "../durability/node-process.ts";
 import { until } from "../node/cluster-processes.ts";
 import { sparePort } from "../../src/testing/spare-port.ts";
@@ -94,13 +95,26 @@ test("no planted secret and no record gets into a bundle", async () => {
     RIVULET_ALERT_WEBHOOK: "http://ann:planted-pass@127.0.0.1:9/planted-path",
   };
   const args = ["--auth", "on", "--peer", `127.0.0.1:${await sparePort()}`, "--log-level", "debug"];
-  await using node = await startInFolder({ env, args: [...args, "--config", "num.partitions=2"] });
+  args.push("--config", "num.partitions=2", "--allow-private", "127.0.0.1");
+  await using node = await startInFolder({ env, args });
   const key = readFileSync(join(node.data, "local.key"), "utf8").trim();
   const authorization = `Bearer ${key}`;
   expect((await write(node.url, { authorization }, "planted-record")).status).toBe(200);
   // Somebody has pasted secrets where they do not belong.
   for (const text of [key, env.RIVULET_SECRET_DB]) await fetch(`${node.url}/v1/${text}`);
   await until("the secret in the log", async () => node.output().includes(env.RIVULET_SECRET_DB));
+  using target = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: async (request) => new Response(await request.text(), { status: 400 }),
+  });
+  await connectAt(node.url, key).put("quoting", {
+    "connector.class": "http-sink",
+    topics: "orders",
+    "http.api.url": target.url.href,
+    "value.converter": "StringConverter",
+  });
+  await until("the record in the log", async () => node.output().includes("planted-record"));
 
   const { out } = await runLine(`bundle --url ${node.url}`, { env: { RIVULET_TOKEN: key } });
   expect(out).not.toContain("planted");
