@@ -17,8 +17,8 @@ export class Drivers {
   readonly #running = new Map<string, Driver>();
   /** Of those that were stopped and have requests under way. */
   readonly #ending = new Map<string, Promise<void>>();
-  /** Of the subscriptions of this node, paused ones too. */
-  readonly #histories = new Map<string, History>();
+  /** Of the subscriptions of this node, paused ones too, with the topics whose records a target's answer may quote there. */
+  readonly #histories = new Map<string, { history: History; topics: readonly string[] }>();
   #table: SubscriptionTable | null = null;
   #nodes: readonly number[];
   #isClosed = false;
@@ -42,14 +42,14 @@ export class Drivers {
   }
 
   historyOf(name: string): History | undefined {
-    return this.#histories.get(name);
+    return this.#histories.get(name)?.history;
   }
 
   /** Names of those that fail, each with for how long, ms. */
   failing(): (readonly [string, number])[] {
     const now = this.#parts.world.now();
     return [...this.#running.keys()].flatMap((name) => {
-      const ms = this.#histories.get(name)?.failingMs(now) ?? null;
+      const ms = this.historyOf(name)?.failingMs(now) ?? null;
       return ms === null ? [] : [[name, Math.max(0, ms)] as const];
     });
   }
@@ -103,8 +103,12 @@ export class Drivers {
     if (this.#running.get(name)?.subscription === own) return;
     this.#stop(name);
     if (own === null) return void this.#histories.delete(name);
-    const history = this.#histories.get(name) ?? new History();
-    this.#histories.set(name, history);
+    const [before, { topics }] = [this.#histories.get(name), own.settings];
+    // The door shows it to whoever may read the present topics.
+    const history = before?.topics.every((one) => topics.includes(one))
+      ? before.history
+      : new History();
+    this.#histories.set(name, { history, topics });
     if (own.state !== "active") return;
     const after = this.#ending.get(name);
     this.#running.set(name, new Driver(this.#parts, own, { history, after }));

@@ -111,6 +111,23 @@ test("who may only look at a subscription sees that it fails, but not the target
   await ask(admin, `DELETE ${path}`);
 });
 
+test("the target's words about a topic go when the subscription leaves that topic", async () => {
+  await using receiver = startReceiver(() => new Response("private", { status: 500 }));
+  const path = "/v1/subscriptions/moved";
+  const put = (...topics: string[]) =>
+    ask(admin, `PUT ${path}`, { group: "moved", topics, url: receiver.url });
+  const attempts = async () => (await ask(admin, `GET ${path}/attempts`)).items;
+  await write("former", "a");
+  await ask(admin, "PUT /v1/topics/later", { partitions: 1 });
+  await put("former");
+  await until(async () => (await attempts()).length > 0, "an attempt");
+  await put("former", "later");
+  expect(await attempts()).not.toEqual([]);
+  await put("later");
+  expect(await attempts()).toEqual([]);
+  await ask(admin, `DELETE ${path}`);
+});
+
 test("a subscription's problem tells no stranger the name of a hidden topic", async () => {
   await using one = await subscriber("eve");
   const denial = { ...aclOf("eve", "all", "topic", "eve"), permission: "deny" } as const;
