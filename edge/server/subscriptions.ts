@@ -243,7 +243,11 @@ function guardOf(call: Call): Guard {
   return (subscription) => {
     if (!maySee(call, subscription)) throw notFound(call);
     const forbidden = forbiddenToRead(call, subscription.settings);
-    if (forbidden !== null) throw faultOf(forbidden);
+    if (forbidden === null) return;
+    if (forbidden.code !== "topic_authorization_failed") throw faultOf(forbidden);
+    // The caller has not named that topic, and perhaps may not see it.
+    const detail = `${call.caller.principal} may not read all topics of the subscription ${call.name}`;
+    throw new Fault(forbidden.code, detail);
   };
 }
 

@@ -94,7 +94,10 @@ test("nobody subscribes beyond their rights, or touches another's subscription",
   expect((await ask(one.user, "GET /v1/subscriptions")).items).toMatchObject([{ name: "ann" }]);
   await node.allow("ann", "read", "group", "bob");
   expect((await ask(one.user, `GET ${other.path}`)).url).toBe(new URL(other.url).origin);
-  expect((await ask(one.user, `POST ${other.path}/pause`)).http).toBe(403);
+  expect(await ask(one.user, `POST ${other.path}/pause`)).toMatchObject({
+    http: 403,
+    detail: "User:ann may not read all topics of the subscription bob",
+  });
   expect((await ask(one.user, "POST /v1/groups/bob/lease", { topics: ["bob"] })).http).toBe(403);
 });
 
