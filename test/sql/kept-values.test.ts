@@ -73,6 +73,16 @@ test.each([
   expect(await outOf(sandbox)).toEqual(["[2,null,3]", "[null,null,4]"]);
 });
 
+test("also behind a RIGHT JOIN whose left side is missing", async () => {
+  const sandbox = await after(`
+    CREATE STREAM t (a INT, b INT) ${topic("t")};
+    CREATE STREAM out AS SELECT ROWKEY, ROWKEY_1, v FROM t
+      RIGHT JOIN s WITHIN 1 HOUR ON s.a = t.a AND s.b = t.b
+      FULL JOIN t u WITHIN 1 HOUR ON s.a = u.a AND s.b = u.b;
+    INSERT INTO s VALUES (1, 2, 3), (1, NULL, 4);`);
+  expect(await outOf(sandbox)).toEqual(["[1,2,3]", "[1,null,4]"]);
+});
+
 test.each(["JSON", "PROTOBUF"])("a subquery's NULL group gives no %s record", async (format) => {
   const sandbox = await after(`
     CREATE TABLE out WITH (format='${format}') AS SELECT * FROM (SELECT a, SUM(v) AS n FROM s GROUP BY a);

@@ -231,9 +231,10 @@ function windowsOf(windows: NonNullable<Aggregation["windows"]>): Windows {
 function joining(step: Joining, wiring: Wiring): Flow<Row> {
   const { within, foreignKey, addedKeys } = step;
   const [noLeft, noRight] = [nulls(step.left.slots.length), nulls(step.right.slots.length)];
+  // Behind an outer join, only some spellings of a part have its value.
   const [keyOfLeft, keyOfRight] = [step.left, step.right].map((side) =>
     rowOf(
-      addedKeys.map((at) => side.key[at].spellings[0]),
+      addedKeys.map((at) => ({ kind: "call", name: "COALESCE", args: side.key[at].spellings })),
       side,
       wiring,
     ),
