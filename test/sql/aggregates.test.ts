@@ -166,6 +166,8 @@ test.each([
   ["CORRELATION(10000000 + n, n)", 1],
   ["CORRELATION(1800000000000 + 30000 * n, n)", NaN],
   ["CORRELATION(n, 0.3E0 + 0 * n)", NaN],
+  ["CORRELATION(3 + 0 * n, 0.1E0 * n)", NaN],
+  ["CORRELATION(7 + 0 * n, 1E0 / n)", NaN],
 ])("%s is %p, and no number that rounding has made", (text, outcome) => {
   const aggregate = aggregateOf(text);
   expect(aggregate.result(folded(aggregate, [1, 2, 4, 5, 6, 7, 9]))).toBe(outcome);

@@ -227,11 +227,11 @@ function correlation(): Moments {
   };
 }
 
-/** The variance times n squared. NaN where rounding may be a hundredth of it; whole numbers below 2^53 have none. */
+/** The variance times n squared. NaN for 0, and where rounding may be a hundredth of it; whole numbers below 2^53 have none. */
 function scatter(n: number, total: number, squares: number): number {
   const difference = n * squares - total * total;
   const isExact = Number.isInteger(total) && Number.isSafeInteger(n * squares);
-  return isExact || difference > n * squares * Math.sqrt(n) * 2 ** -46 ? difference : NaN;
+  return difference > (isExact ? 0 : n * squares * Math.sqrt(n) * 2 ** -46) ? difference : NaN;
 }
 
 function pairStep(sign: 1 | -1) {
