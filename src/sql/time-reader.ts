@@ -126,7 +126,8 @@ class Reader {
     const isWholeDate =
       ("y" in this.values || "Y" in this.values) && ("d" in this.values || D !== undefined);
     const isOtherDay = E !== undefined && E !== numberOf("E", new Date(days * dayMs));
-    return time > dayMs || (isWholeDate && isOtherDay) ? NaN : days * dayMs + time;
+    const isOtherHalf = "a" in this.values && a !== numberOf("a", new Date(time));
+    return time > dayMs || (isWholeDate && isOtherDay) || isOtherHalf ? NaN : days * dayMs + time;
   }
 
   /** Where a week stands for the day: its Sunday, unless a weekday is told. NaN for a week that the year or month lacks. */
@@ -173,8 +174,11 @@ class Reader {
       isFixed(field) && !isLoose ? count : Math.max(0, run.length - reserved),
     );
     if (digits.length < (isLoose ? 1 : count) || digits.length > 15) return false;
-    this.at += digits.length;
     const name = synonyms[letter] ?? letter;
+    // Else a year takes all digits that are too many: "2021070112" by "yyyyMMdd".
+    if (!this.#isLenient && "yY".includes(name) && count >= 4 && digits.length > count)
+      return false;
+    this.at += digits.length;
     let value = Number(letter === "S" ? digits.padEnd(3, "0").slice(0, 3) : digits);
     if ("yY".includes(name) && count === 2 && digits.length === 2)
       value += this.#isLenient && value >= 50 ? 1900 : 2000;

@@ -104,6 +104,11 @@ const cases = casesOf(String.raw`
   TRANSFORM(ARRAY['01:30 PDT', '01:30 PST', '02:30 PST'], t => PARSE_TIMESTAMP('2021-11-07 ' + t, 'yyyy-MM-dd HH:mm z')) ==> [2021-11-07T08:30:00.000, 2021-11-07T09:30:00.000, 2021-11-07T10:30:00.000]
   TRANSFORM(ARRAY['CEST', 'cet'], z => PARSE_TIMESTAMP('2021-10-31 02 ' + z, 'yyyy-MM-dd HH z')) ==> [2021-10-31T00:00:00.000, 2021-10-31T01:00:00.000]
   PARSE_TIME('12:01 AM', 'hh:mm a') ==> 00:01
+  TRANSFORM(ARRAY['08:03 AM', '20:03 PM', '24:00 AM'], t => PARSE_TIME(t, 'HH:mm a')) ==> [08:03, 20:03, 00:00]
+  PARSE_TIMESTAMP('2021-07-01 08:03 PM', 'yyyy-MM-dd HH:mm a') ==> null!
+  PARSE_TIME('12:03 AM', 'kk:mm a') ==> null!
+  PARSE_TIMESTAMP('2021070112', 'yyyyMMdd') ==> null!
+  STRINGTODATE('20211-07-01', 'uuuu-MM-dd') ==> null!
   ARRAY[STRINGTODATE('1970-032', 'yyyy-DDD'), UNIX_DATE(), UNIX_TIMESTAMP()] ==> [31, 1, 86400001]
 
   URL_DECODE_PARAM(URL_ENCODE_PARAM('a ${"é"}&~')) + URL_ENCODE_PARAM(' ~') ==> a ${"é"}&~+%7E
