@@ -30,7 +30,7 @@ process.on("disconnect", die);
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => undefined);
 process.on("message", ({ run, message }: ToProcess) => {
   if (message.type === "start") start(run);
-  if (message.type === "stop") world.setTimer(stopMs, () => end(run, "It did not stop in time"));
+  if (message.type === "stop") world.setTimer(stopMs, () => cutOff(run, "It did not stop in time"));
   runs.get(run)?.worker.postMessage(message, []);
 });
 beat();
@@ -57,15 +57,24 @@ function refuse(run: number): void {
   else tell(told);
 }
 
+/** On Deno 2.9 terminate() resolves at once, and a Worker that is busy runs on. */
+function cutOff(run: number, trace: string): void {
+  const isBusy = (runs.get(run)?.silentBeats ?? 0) > 1;
+  if (isBusy && "Deno" in globalThis) giveUp(run, trace);
+  else end(run, trace);
+}
+
+function giveUp(run: number, trace: string): void {
+  tell({ stuckRun: run, trace });
+  world.setTimer(beatMs, die);
+}
+
 function end(run: number, trace: string): void {
   const worker = runs.get(run)?.worker;
   if (worker === undefined) return;
   runs.delete(run);
   endedRuns += 1;
-  const lastResort = world.setTimer(stopMs, () => {
-    tell({ stuckRun: run, trace });
-    world.setTimer(beatMs, die);
-  });
+  const lastResort = world.setTimer(stopMs, () => giveUp(run, trace));
   void worker.terminate().finally(() => {
     lastResort.cancel();
     tell({ run, message: { type: "ended", trace } });
@@ -75,7 +84,7 @@ function end(run: number, trace: string): void {
 function beat(): void {
   tell({ memoryBytes: process.memoryUsage.rss() });
   for (const [run, state] of runs) {
-    if (++state.silentBeats > silentBeatsMax) end(run, busyTrace);
+    if (++state.silentBeats > silentBeatsMax) cutOff(run, busyTrace);
   }
   world.setTimer(beatMs, beat);
 }

@@ -3,9 +3,10 @@
 import { format } from "node:util";
 import { parentPort } from "node:worker_threads";
 import { connect, RivuletError } from "../../edge/client/client.ts";
+import { collectGarbage } from "../collect-garbage.ts";
 import { verifyChainsOnDeno } from "../deno-chains.ts";
 import { codes, Fault, type Code } from "../errors.ts";
-import { systemWorld, within, withWallClock } from "../world.ts";
+import { nextTurn, systemWorld, within, withWallClock } from "../world.ts";
 import { fenceIdOf, ownerCheck, takeFence } from "./fence.ts";
 import { kinds } from "./kinds.ts";
 import { beatMs, messageCharsMax, traceOf } from "./messages.ts";
@@ -72,9 +73,22 @@ async function run({ kind, url, key, permissions, task }: WorkerSetup): Promise<
   const module = await kinds[kind]?.();
   if (module === undefined) throw new Error(`This node's version cannot run a job of kind ${kind}`);
   if (signal.aborted) return;
-  if (task !== null) return await module.run(taskOf(context, task));
+  if (task !== null) {
+    try {
+      return await module.run(taskOf(context, task));
+    } finally {
+      await releaseFiles();
+    }
+  }
   answerer.resolve((question) => module.transient!(question, context));
   await new Promise((resolve) => signal.addEventListener("abort", resolve));
+}
+
+/** libSQL closes a file in a turn after its statements were collected, and never once their Worker has ended. */
+async function releaseFiles(): Promise<void> {
+  await nextTurn(world);
+  collectGarbage();
+  await nextTurn(world);
 }
 
 function taskOf(context: TaskContext, given: NonNullable<WorkerSetup["task"]>): Task {
