@@ -9,6 +9,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { fileSink, fileSource } from "../../src/connect/connectors/file.ts";
+import { decimalSchema, structSchema } from "../../src/connect/data.ts";
 import { contextOf, readSource, writeSink } from "../../src/connect/harness.ts";
 import { pathBelow } from "../../src/connect/runtime/secrets.ts";
 import { scratchFolder } from "./rest.ts";
@@ -75,6 +76,14 @@ test("the sink does not join a line to one that was cut off", async () => {
   writeFileSync(file, "12");
   for (const value of ["123", "4"]) await writeSink(fileSink, { file }, [{ topic: "t", value }]);
   expect(readFileSync(file, "utf8")).toBe("12\n123\n4\n");
+});
+
+test("the sink writes a decimal as a number, since its line has no scale", async () => {
+  using folder = scratchFolder();
+  const file = join(folder.path, "out");
+  const valueSchema = structSchema(undefined, [["price", decimalSchema(2)]]);
+  await writeSink(fileSink, { file }, [{ topic: "t", valueSchema, value: { price: "12.30" } }]);
+  expect(readFileSync(file, "utf8")).toBe('{"price":12.30}\n');
 });
 
 test.each(["2", -1, 2.5])("the position %j is refused", async (position) => {

@@ -166,7 +166,8 @@ export const fileSink = defineSink({
   async open(context) {
     const path = context.file(context.config.file);
     makeFolders(dirname(path));
-    const json = await converterOf("value", {});
+    // Base64 would be of no use without the scale, which a line does not have.
+    const json = await converterOf("value", { "value.converter.decimal.format": "NUMERIC" });
     if (await endsAmidLine(path)) await appendFile(path, "\n");
     const handle = await open(path, "a");
     let isNameSynced = false;
