@@ -28,6 +28,7 @@ interface Run {
 const cellsMax = 30_000;
 const bytesMax = 1_048_576;
 
+const tooLong = "cannot hold all digits of the record's number";
 const texts: Schema = { type: "array", items: { type: "string" } };
 const numberText = /^\s*[-+]?(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?\s*$/i;
 /** One, or an array as cells.ts writes it. */
@@ -137,6 +138,8 @@ function checkedCell(dialect: Dialect, table: Table, { name, schema, value }: Me
   if (isJson && schema?.items) return cellOf({ ...dialect, hasArrays: false }, schema, value);
   if (isJson && typeof value === "boolean") return String(value);
   if (takesList && schema === undefined && isFlatList(value)) return cellOf(dialect, texts, value);
+  if (column?.type === "float32" && !schema?.type.startsWith("float") && isRoundedByFloat(value))
+    throw new DataError(`The column ${name} of ${table.name} ${tooLong}: change its type`);
   // MySQL compares a FLOAT as a double, so 0.1 would not find its row.
   if (column?.type === "float32" && typeof value === "number" && Math.fround(value) !== 0)
     return Number.isFinite(Math.fround(value)) ? Math.fround(value) : value;
@@ -181,7 +184,6 @@ const isFlatList = (value: unknown): boolean =>
 
 /** What a column of plain numbers would round without a word; null: nothing. */
 function lossOf({ roundsFractions }: Dialect, { type }: Schema, cell: Cell): string | null {
-  const tooLong = "cannot hold all digits of the record's number";
   if (type === "float64") return isRoundedByDouble(cell) ? tooLong : null;
   if (!type.startsWith("int") || Number.isInteger(cell)) return null;
   const text = String(cell);
@@ -190,6 +192,15 @@ function lossOf({ roundsFractions }: Dialect, { type }: Schema, cell: Cell): str
   return /^-?\d{19,}$/.test(text) && BigInt.asIntN(64, BigInt(text)) !== BigInt(text)
     ? tooLong
     : null;
+}
+
+/** It is a whole number of which a float32 would lose digits. JSON has a large float as its first digits, and zeros. */
+function isRoundedByFloat(value: unknown): boolean {
+  if (typeof value !== "bigint" && !Number.isSafeInteger(value)) return false;
+  const [double, float] = [Number(value), Math.fround(Number(value))];
+  const isKept =
+    float === double || [6, 7, 8, 9].some((digits) => +float.toPrecision(digits) === double);
+  return !isKept || isRoundedByDouble(value);
 }
 
 /** So that a duration's microseconds are written as hours:minutes:seconds. */
