@@ -335,6 +335,7 @@ test("a part of a key is no key, and a deferrable one is warned of", async () =>
   await reading.until(() => story(reading).includes("c1"));
   expect(reading.records.map(({ key }) => key)).toEqual([null, null]);
   expect(reading.warnings.get("unidentified")).toContain("public.late");
+  expect(reading.warnings.get("deferrable")).toContain("lose rows of: public.late.");
   expect(reading.warnings.get("generated key of public.items")).toContain("message.key.columns");
 });
 

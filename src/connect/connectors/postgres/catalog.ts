@@ -20,6 +20,8 @@ export interface CatalogTable extends TableName {
   readonly root: number;
   /** It has a replica identity, without which PostgreSQL refuses to update or delete its rows once it is published. */
   readonly isIdentified: boolean;
+  /** Its primary key is DEFERRABLE: two rows may have one key for a while. */
+  readonly isDeferrable: boolean;
   /** The columns of its primary key that are not generated, if that is its replica identity. */
   readonly keyNames: readonly string[];
   /** Its row of pg_publication_tables, whose last two columns came with PostgreSQL 15. */
@@ -82,6 +84,7 @@ export class Catalog {
         c.relispartition AS "isPartition", coalesce(pg_partition_root(c.oid)::oid, c.oid)::int8 AS root, to_json(p) AS published,
         ARRAY(SELECT a.attname FROM pg_constraint k JOIN pg_attribute a ON a.attrelid = k.conrelid AND a.attnum = ANY (k.conkey)
           WHERE k.conrelid = c.oid AND k.contype = 'p' AND c.relreplident = 'd' AND a.attgenerated = '') AS "keyNames",
+        EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indisprimary AND NOT i.indimmediate) AS "isDeferrable",
         c.relreplident = 'f' OR EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indimmediate
           AND (i.indisreplident OR i.indisprimary AND c.relreplident = 'd')) AS "isIdentified"
       FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace

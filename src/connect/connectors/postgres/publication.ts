@@ -162,6 +162,15 @@ function warnOfTables(
     (names) =>
       `No changes come from unlogged tables or partitions: ${names}. Run ALTER TABLE … SET LOGGED`,
   );
+  const { config } = context;
+  warn(
+    "deferrable",
+    tables
+      .filter((table) => table.isDeferrable && isCaptured(config, table))
+      .filter(({ schema, name }) => chosenKey(config, `${schema}.${name}`).length === 0),
+    (names) =>
+      `Where rows take each other's DEFERRABLE keys, sinks and compaction lose rows of: ${names}. Name columns that are always unique in message.key.columns`,
+  );
   warn(
     "unidentified",
     tables.filter(({ published, isIdentified }) => published !== null && !isIdentified),
