@@ -393,6 +393,12 @@ function misfitTests({ connection, query }: Target): void {
     expect(await query("SELECT v FROM misfits")).toEqual([{ v: stored }]);
   });
 
+  test("invisible columns are written, and may be the key", async () => {
+    const columns = "(id INT INVISIBLE DEFAULT 0 PRIMARY KEY, v INT INVISIBLE, n INT)";
+    await write(columns, ...[1, 2].map((v) => ({ key: { id: 7 }, value: { v } })));
+    expect(await query("SELECT id, v FROM misfits")).toEqual([{ id: 7, v: 2 }]);
+  });
+
   test("true stays true in a column of JSON", async () => {
     await write("(id INT PRIMARY KEY, v JSON)", { key: { id: 1 }, value: { v: true } });
     expect(await query("SELECT CONCAT('=', v) AS v FROM misfits")).toEqual([{ v: "=true" }]);

@@ -100,8 +100,8 @@ export interface Dialect {
   onConflict(keys: readonly string[], others: readonly string[]): string;
   /** An upsert finds its row by any unique index; else it needs one of just its key's columns. */
   readonly upsertsByAnyIndex?: boolean;
-  /** Gives name and declared type of the ENUM and SET columns of a table, whose name is quoted. */
-  labelledColumns?(table: string): string;
+  /** Gives name and declared type of each column of a table, whose name is quoted; also of those that SELECT * leaves out. */
+  declaredColumns?(table: string): string;
   /** Gives index and column for each part of a table's unique indexes that hold for all rows; for a view, a row of nulls. */
   uniqueIndexes(schema: string | null, table: string): [sql: string, cells: Cell[]];
   /** Gives schema, name, whether a bare name finds it (1 or 0), and type, of all tables and views. */

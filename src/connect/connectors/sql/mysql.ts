@@ -57,8 +57,7 @@ function dialectOf({ timeoutMs }: Server, keyCollation = "utf8mb4_bin"): Dialect
     onConflict,
     upsertsByAnyIndex: true,
     uniqueIndexes,
-    labelledColumns: (table) =>
-      `SHOW COLUMNS FROM ${table} WHERE Type LIKE 'enum(%' OR Type LIKE 'set(%'`,
+    declaredColumns: (table) => `SHOW COLUMNS FROM ${table}`,
     tables: `SELECT table_schema, table_name, COALESCE(table_schema = DATABASE(), 0), table_type FROM information_schema.tables
       WHERE table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')`,
     asText: (expression) => `CAST(${expression} AS CHAR)`,

@@ -141,10 +141,12 @@ export class Tables {
   }
 
   async #describe(name: string): Promise<Table> {
-    const plain = await select(this.#database, `SELECT * FROM ${name} WHERE 1 = 0`);
-    const sql = this.#database.dialect.labelledColumns?.(name);
+    const { dialect } = this.#database;
+    const sql = dialect.declaredColumns?.(name);
     const { rows = [] } = sql === undefined ? {} : await select(this.#database, sql);
-    const numerals = new Map(rows.map(([column, type]) => [column, numeralsIn(type)]));
+    const numerals = new Map(rows.map(([column, type]) => [column as string, numeralsIn(type)]));
+    const list = [...numerals.keys()].map((column) => quoted(dialect, column)).join(", ") || "*";
+    const plain = await select(this.#database, `SELECT ${list} FROM ${name} WHERE 1 = 0`);
     const columns = plain.columns.map((one) => ({ ...one, numerals: numerals.get(one.name) }));
     const lower = columns.map((column) => [column.name.toLowerCase(), column] as const);
     return {
@@ -203,8 +205,9 @@ function missingIn(table: Table, changes: readonly Change[]): [string, Schema][]
   });
 }
 
-/** `type`: as "enum('1','a')", which MySQL gives as bytes. */
-function numeralsIn(type: unknown): string[] {
+/** `type`: as "enum('1','a')", which MySQL gives as bytes. undefined: it has no labels. */
+function numeralsIn(type: unknown): string[] | undefined {
   const text = type instanceof Uint8Array ? new TextDecoder().decode(type) : String(type);
+  if (!/^(enum|set)\(/.test(text)) return undefined;
   return text.match(/(?<=[(,]')\d+(?='[,)])/g) ?? [];
 }
