@@ -156,7 +156,10 @@ function keyMembersOf(
   names: readonly string[],
 ): Member[] {
   if (isStruct(key)) return membersOf({ schema, value: key });
-  if (key === null) throw new DataError("The record has no key, and pk.mode is record_key");
+  if (key === null)
+    throw new DataError(
+      "The record has no key, and pk.mode is record_key. A captured table without a primary key needs message.key.columns at the source",
+    );
   if (names.length === 1) return [{ name: names[0], schema, value: key }];
   throw new DataError(`The record's key is ${kindOf(key)}: name its one column in pk.fields`);
 }
