@@ -60,9 +60,11 @@ export class Child {
       }
     });
     this.#process.on("error", ({ message }) => this.kill(`failed: ${message}`));
-    this.#process.on("exit", (code, signal) =>
-      this.kill(`ended with ${signal ?? `code ${code}`}\n${this.#lastWords}`.trim()),
-    );
+    this.#process.on("exit", (code, signal) => {
+      // After several runs they may be another's, with its records. A task that keeps dying gets a process of its own.
+      const words = this.#lastRun === 1 ? this.#lastWords : "";
+      this.kill(`ended with ${signal ?? `code ${code}`}\n${words}`.trim());
+    });
     this.#look();
   }
 

@@ -66,6 +66,29 @@ test("an app's trace, which may quote records, is only for who may see its log",
   await node.send(node.admin, "DELETE /v1/apps/a");
 }, 60_000);
 
+test("what a task wrote before its process died is not in the trace of its neighbour", async () => {
+  const deploy = (name: string, text: string) =>
+    node.send(node.admin, `PUT /v1/apps/${name}`, {
+      code: gzipSync(text).toString("base64"),
+      shards: 1,
+    });
+  const statusWith = (name: string, words: string) =>
+    eventually(
+      async () => await (await node.send(node.admin, `GET /v1/apps/${name}`)).text(),
+      (text) => text.includes(words),
+    );
+  await deploy("quiet", "await new Promise(() => {})");
+  await statusWith("quiet", '"state":"running"');
+  await deploy(
+    "loud",
+    'await new Promise((done) => process.stderr.write("planted", done)); process.kill(process.pid, "SIGKILL")',
+  );
+  expect(await statusWith("quiet", "SIGKILL")).not.toContain("planted");
+  await node.send(node.admin, "DELETE /v1/apps/quiet");
+  await statusWith("loud", "planted");
+  await node.send(node.admin, "DELETE /v1/apps/loud");
+}, 60_000);
+
 test("a task's key ends with it", async () => {
   const grant = node.security.grant({
     principal: "User:admin",
