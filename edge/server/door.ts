@@ -504,8 +504,8 @@ function logAnswer(
     requestId: context.requestId,
     traceparent: traceparentOf(context),
     method: context.request.method,
-    // Somebody may give a whole API key where its id belongs.
-    path: withoutKeySecrets(context.path),
+    // Somebody may give a whole API key where its id belongs, and Upstash takes a record in the path.
+    path: withoutKeySecrets(context.path).replace(/(upstash\/produce\/[^/]*\/).+/, "$1(hidden)"),
     status,
     ...(cause === undefined ? {} : { cause }),
   });

@@ -26,8 +26,6 @@ const hidden = "(hidden)";
 const secretVariable = /SECRET|TOKEN|PASSW|KEY|INVITE|WEBHOOK|HEADERS|CREDENTIAL/i;
 /** A shorter one would take ordinary words out of the log. */
 const secretCharsMin = 6;
-/** The last field of its line, in either format. Why a task has failed may quote a record. */
-const traceField = /( trace=|,"trace":).*/s;
 
 const credentials: readonly (readonly [found: RegExp, left: string])[] = [
   [/-----BEGIN [A-Z ]*PRIVATE KEY-----[^"]*?(?:-----END [A-Z ]*-----|$)/g, hidden],
@@ -55,7 +53,7 @@ export function diagnosticsOf({ origins, env, lines }: DiagnosticsParts): Diagno
     [name, isShown ? withoutSecrets(values.join(", "), secrets) : hidden] as const;
   return {
     options: Object.fromEntries(given.map(told)),
-    log: lines.map((line) => withoutSecrets(line.replace(traceField, `$1${hidden}`), secrets)),
+    log: lines.map((line) => withoutSecrets(withoutTrace(line), secrets)),
   };
 }
 
@@ -70,6 +68,13 @@ export function withoutSecrets(text: string, secrets: readonly string[]): string
     (rest, [found, left]) => rest.replaceAll(found, left),
     withoutKeySecrets(without),
   );
+}
+
+/** Why a task has failed may quote a record. It is the last field of its line, in either format. */
+function withoutTrace(line: string): string {
+  return line.startsWith("{")
+    ? line.replace(/,"trace":.*/s, `,"trace":"${hidden}"}`)
+    : line.replace(/ trace=.*/s, ` trace=${hidden}`);
 }
 
 interface Row {

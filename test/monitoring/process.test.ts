@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { targetOf } from "../../src/cli/node-visits.ts";
-import { withoutSecrets } from "../../src/monitoring/diagnostics.ts";
+import { diagnosticsOf, withoutSecrets } from "../../src/monitoring/diagnostics.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { runLine } from "../cli/memory-terminal.ts";
 import { connectAt } from "../connect/rest.ts";
@@ -100,6 +100,8 @@ test("no planted secret and no record gets into a bundle", async () => {
   const key = readFileSync(join(node.data, "local.key"), "utf8").trim();
   const authorization = `Bearer ${key}`;
   expect((await write(node.url, { authorization }, "planted-record")).status).toBe(200);
+  const inPath = `${node.url}/compat/upstash/produce/orders/planted-message`;
+  expect((await fetch(inPath, { headers: { authorization } })).status).toBe(200);
   // Somebody has pasted secrets where they do not belong.
   for (const text of [key, env.RIVULET_SECRET_DB]) await fetch(`${node.url}/v1/${text}`);
   await until("the secret in the log", async () => node.output().includes(env.RIVULET_SECRET_DB));
@@ -135,6 +137,12 @@ test("no planted secret and no record gets into a bundle", async () => {
   const visit = targetOf({ url: node.url, token: key }, { nodeId: 1, nodes: [] }, other);
   expect(visit).toEqual({ url: "http://n2", token: undefined });
 }, 60_000);
+
+test("a JSON line stays JSON without its trace", () => {
+  const lines = [JSON.stringify({ task: 0, trace: "planted trace=planted" })];
+  const { log } = diagnosticsOf({ origins: new Map(), env: {}, lines });
+  expect(JSON.parse(log[0])).toEqual({ task: 0, trace: "(hidden)" });
+});
 
 test.each([
   "postgres://ann:planted@db/shop",
