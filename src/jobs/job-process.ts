@@ -8,11 +8,14 @@ import { Worker } from "node:worker_threads";
 import { endedWorkersLeak, lacksDescriptors } from "../late-load.ts";
 import { workerUrl } from "../program-files.ts";
 import { systemWorld as world } from "../world.ts";
-import { beatMs, stopMs, traceOf } from "./messages.ts";
+import { beatMs, lateTrace, stopMs, traceOf } from "./messages.ts";
 import type { FromProcess, FromWorker, ToProcess } from "./messages.ts";
 
 /** Counted in beats, not by the clock: a machine that slept has no hanging Workers. */
 const silentBeatsMax = 30_000 / beatMs;
+
+/** On Deno 2.9 terminate() resolves at once, and a Worker that is busy runs on. There one that is late to stop says so itself. */
+const canEndBusyWorkers = !("Deno" in globalThis);
 
 const busyTrace =
   "It has kept its thread busy for 30 s without a pause, and was ended. See to its regular expressions, its query or its own code";
@@ -30,7 +33,8 @@ process.on("disconnect", die);
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => undefined);
 process.on("message", ({ run, message }: ToProcess) => {
   if (message.type === "start") start(run);
-  if (message.type === "stop") world.setTimer(stopMs, () => cutOff(run, "It did not stop in time"));
+  if (message.type === "stop" && canEndBusyWorkers)
+    world.setTimer(stopMs, () => end(run, lateTrace));
   runs.get(run)?.worker.postMessage(message, []);
 });
 beat();
@@ -57,13 +61,6 @@ function refuse(run: number): void {
   else tell(told);
 }
 
-/** On Deno 2.9 terminate() resolves at once, and a Worker that is busy runs on. */
-function cutOff(run: number, trace: string): void {
-  const isBusy = (runs.get(run)?.silentBeats ?? 0) > 1;
-  if (isBusy && "Deno" in globalThis) giveUp(run, trace);
-  else end(run, trace);
-}
-
 function giveUp(run: number, trace: string): void {
   tell({ stuckRun: run, trace });
   world.setTimer(beatMs, die);
@@ -84,7 +81,7 @@ function end(run: number, trace: string): void {
 function beat(): void {
   tell({ memoryBytes: process.memoryUsage.rss() });
   for (const [run, state] of runs) {
-    if (++state.silentBeats > silentBeatsMax) cutOff(run, busyTrace);
+    if (++state.silentBeats > silentBeatsMax) (canEndBusyWorkers ? end : giveUp)(run, busyTrace);
   }
   world.setTimer(beatMs, beat);
 }

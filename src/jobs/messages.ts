@@ -14,6 +14,7 @@ export const jobVerb = "job";
 export const beatMs = 2_000;
 /** From the wish to stop until a Worker is ended by force, ms. */
 export const stopMs = 5_000;
+export const lateTrace = "It did not stop in time";
 /** Of a question or an answer as JSON. */
 export const messageCharsMax = 4 * 1024 * 1024;
 

@@ -9,7 +9,7 @@ import { codes, Fault, type Code } from "../errors.ts";
 import { nextTurn, systemWorld, within, withWallClock } from "../world.ts";
 import { fenceIdOf, ownerCheck, takeFence } from "./fence.ts";
 import { kinds } from "./kinds.ts";
-import { beatMs, messageCharsMax, traceOf } from "./messages.ts";
+import { beatMs, lateTrace, messageCharsMax, stopMs, traceOf } from "./messages.ts";
 import type { FromWorker, Step, ToWorker, WorkerSetup } from "./messages.ts";
 import { NodeTime } from "./node-time.ts";
 import type { Task, TaskContext } from "./task.ts";
@@ -42,6 +42,7 @@ parentPort?.on("message", (message: ToWorker) => {
     case "time":
       return nodeTime.hear(message.time);
     case "stop":
+      world.setTimer(stopMs, () => tell({ type: "ended", trace: lateTrace }));
       for (const id of talks.keys()) leave(id);
       return stopping.abort();
     case "next":

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
+import { stopMs } from "../../src/jobs/messages.ts";
 
 const runtimes = {
   Bun: [process.execPath],
@@ -18,7 +19,7 @@ async function endingOf(runtime: keyof typeof runtimes, args: string[]): Promise
   return await new Response(child.stdout).json();
 }
 
-test.each(["16", "2 stop 1"])(
+test.each(["16", "2 stop 14"])(
   "on Deno, which cannot end a Worker that spins, its process is given up: %s",
   async (steps) => {
     const spinning = "console.log(); for (;;);";
@@ -28,6 +29,14 @@ test.each(["16", "2 stop 1"])(
   },
   30_000,
 );
+
+test("on Deno a task that was silent for a while and does not stop in time is ended alone", async () => {
+  const deaf = `const { setTimeout: later } = globalThis;
+    globalThis.setTimeout = (fn, ms) => later(fn, ms === ${stopMs} ? 0 : ms);
+    console.log();
+    await new Promise(() => {});`;
+  expect(await endingOf("Deno", [deaf, "2", "stop", "3"])).toMatchObject({ type: "ended" });
+}, 30_000);
 
 test.each(["Bun", "Deno"] as const)(
   "on %s a task that has ended keeps no file of its state open",
