@@ -1,7 +1,6 @@
 // The Worker behind codec-port.ts. It keeps a codec for each schema that it was sent.
 
 import { Buffer } from "node:buffer";
-import { createContext, runInContext } from "node:vm";
 import { decodeUtf8 } from "../bytes/unicode.ts";
 import { serveVerbs, Transferred } from "../journal/worker-port.ts";
 import { schemaPrefixBytes } from "../records/schema-id.ts";
@@ -11,6 +10,7 @@ import { Mismatch, valueBytesMax, type Codec } from "./codec.ts";
 import type { SchemaSource } from "./format.ts";
 import { jsonCodec } from "./json-schema/codec.ts";
 import { protobufCodec } from "./protobuf/codec.ts";
+import { stoppable } from "./stoppable.ts";
 
 export interface CodecSetup {
   /** After which the Worker is ended. */
@@ -73,16 +73,8 @@ export type CodecVerbs = typeof verbs;
 
 serveVerbs((given: CodecSetup) => {
   setup = given;
-  return { ...verbs, encode: stoppable(verbs.encode), decode: stoppable(verbs.decode) };
+  return stoppable(verbs, setup.jobMsMax);
 });
-
-/** On Deno, terminate() leaves a Worker running that is inside a regular expression. The timeout of node:vm ends it. */
-function stoppable(verb: (job: Job) => unknown): (job: Job) => unknown {
-  if (!("Deno" in globalThis)) return verb;
-  const context = createContext({ verb });
-  return (job) =>
-    runInContext("verb(job)", Object.assign(context, { job }), { timeout: setup.jobMsMax + 1_000 });
-}
 
 function slice<T>(
   { schemas, bytes, ends, uses }: Job,

@@ -25,7 +25,10 @@ export class FormatJobs {
   #timer: Timer | null = null;
   #isClosed = false;
 
-  constructor(world: World, open = (): FormatPort => new WorkerPort<FormatVerbs>("format-worker")) {
+  constructor(
+    world: World,
+    open = (): FormatPort => new WorkerPort<FormatVerbs>("format-worker", registryLimits.jobMsMax),
+  ) {
     this.#world = world;
     this.#open = open;
   }

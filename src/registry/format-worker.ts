@@ -2,5 +2,6 @@
 
 import { serveVerbs } from "../journal/worker-port.ts";
 import { FormatVerbs } from "./format-verbs.ts";
+import { stoppable } from "./stoppable.ts";
 
-serveVerbs(() => new FormatVerbs());
+serveVerbs((jobMsMax: number) => stoppable(new FormatVerbs(), jobMsMax));

@@ -19,6 +19,8 @@ export const registryLimits = {
   subjectShareMax: 1 / 8,
   /** Of a list of schemas, as RegistryState counts them. */
   pageBytesMax: 32 * 1_048_576,
+  /** Of a JSON Schema's regular expression. Nothing interrupts its compiling: on Deno 480,000 took more than a gigabyte. */
+  patternCharsMax: 32_768,
   /** One parse or comparison. */
   jobMsMax: 5_000,
   /** At one node: the changes of a subject that wait, and the jobs of a principal. */

@@ -526,3 +526,9 @@ test("&& outside a class is no intersection", () => {
   const text = JSON.stringify({ pattern: "^\\[[\\p{Alnum}]&&b$" });
   expect(jsonCodec({ type: "JSON", text, references: [] }).encode('"[a&&b"')).toHaveLength(7);
 });
+
+test("a pattern that is too long is not compiled, also as a key of patternProperties", () => {
+  const text = JSON.stringify({ patternProperties: { ["(?<a>x)|".repeat(4_097)]: false } });
+  const encode = () => jsonCodec({ type: "JSON", text, references: [] }).encode("{}");
+  expect(encode).toThrow("more than 32768 characters");
+});

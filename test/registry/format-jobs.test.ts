@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { join } from "node:path";
 import { FairQueue } from "../../src/fair-queue.ts";
 import { FormatJobs } from "../../src/registry/format-jobs.ts";
 import { watchJob } from "../../src/registry/job-watch.ts";
@@ -49,3 +50,11 @@ test("who fills its share of the queue keeps another waiting for one job", async
   );
   expect(done).toEqual(["a", "b", "a", "a"]);
 });
+
+test("on Deno, which cannot end a busy Worker, a job ends by itself behind its limit", async () => {
+  await using child = Bun.spawn(
+    ["node_modules/deno/deno", "run", "-A", "--no-lock", "test/registry/format-worker-deno.ts"],
+    { cwd: join(import.meta.dir, "../.."), timeout: 50_000, killSignal: "SIGKILL" },
+  );
+  expect(await new Response(child.stdout).text()).toContain("timed out");
+}, 60_000);

@@ -66,6 +66,7 @@ describe("the text of a JSON Schema", () => {
   test.each<[string, unknown]>([
     ["is not JSON", "{"],
     ["#/not/pattern must be a regular expression", { not: { pattern: "[a" } }],
+    ["of at most 32768 characters", { pattern: "(?<a>x)|".repeat(4_097) }],
     ["#/properties/a/type must be one or several of", open({ a: { type: "text" } })],
     ["#/items must be a schema", { items: 5 }],
     ["neither in the schema nor in its references", { $ref: "http://127.0.0.1/secret" }],

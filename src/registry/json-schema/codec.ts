@@ -17,6 +17,7 @@ import { decodeUtf8, encodeUtf8 } from "../../bytes/unicode.ts";
 import { Mismatch, parseValue, pointerTo, type Codec } from "../codec.ts";
 import { isJsonObject, shown } from "../exact-json.ts";
 import type { SchemaSource } from "../format.ts";
+import { registryLimits } from "../limits.ts";
 import { isMultiple } from "./compare-values.ts";
 import { draftOf, subschemasOf, type Draft } from "./documents.ts";
 import { resolveDynamicReferences } from "./dynamic-references.ts";
@@ -243,6 +244,9 @@ function withEmptyNamesMissed(code: string): string {
 
 /** Bun's engine answers "no match" when it gives up, which `not` would take for a pass. It then also misses the text's end. */
 function matcherOf(pattern: string, flags: string): Pick<RegExp, "test"> & { toString(): string } {
+  const { patternCharsMax } = registryLimits;
+  if (pattern.length > patternCharsMax)
+    throw new Mismatch(`cannot be checked by a pattern of more than ${patternCharsMax} characters`);
   const regExp = regExpOf(pattern, flags);
   const orEnd = new RegExp(`${regExp.source}|$(?![^])`, regExp.flags);
   // Without the flag u, these escapes of Java's would stand for their letters. Its intersection would be read as a union.

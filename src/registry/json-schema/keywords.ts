@@ -2,7 +2,10 @@
 // All others are kept in the text and otherwise ignored.
 
 import { isJsonObject, shown } from "../exact-json.ts";
+import { registryLimits } from "../limits.ts";
 import type { Draft } from "./documents.ts";
+
+const { patternCharsMax } = registryLimits;
 
 const types = ["object", "array", "string", "number", "integer", "boolean", "null"] as const;
 export type TypeName = (typeof types)[number];
@@ -53,7 +56,10 @@ const keywords = {
   if: { ...anything, since: 7 },
   maxLength: { ...count, of: "string" },
   minLength: { ...count, of: "string" },
-  pattern: { ...form<string>("a regular expression", isPattern), of: "string" },
+  pattern: {
+    ...form<string>(`a regular expression of at most ${patternCharsMax} characters`, isPattern),
+    of: "string",
+  },
   format: { ...text, of: "string" },
   maximum: { ...number, of: "number" },
   minimum: { ...number, of: "number" },
@@ -122,7 +128,7 @@ export const typeOfKeyword = (name: string): TypeName | undefined => rows.get(na
 
 /** Parses it and never runs it. Java's flags, atomic groups and possessive quantifiers pass, as they do at Confluent. */
 function isPattern(value: unknown): boolean {
-  if (typeof value !== "string") return false;
+  if (typeof value !== "string" || value.length > patternCharsMax) return false;
   const source = value
     .replace(/\(\?(?:[a-zU-]+:?|>)/g, "(")
     .replace(/([*+?}])\+(?!-)/g, "$1")
