@@ -82,7 +82,7 @@ export const headerBytes = 64;
 /** The lowest byte is the format's level. */
 const magic = 0x4c56_5201;
 /** Eleven varints, without meta. */
-const headBytesMax = 88;
+const [headBytesMin, headBytesMax] = [11, 88];
 const ownSums = -1;
 
 /** Heads grow here before they are cut to length. */
@@ -172,13 +172,13 @@ export function isOtherFormat(bytes: Uint8Array): boolean {
   return found !== magic && found >>> 8 === magic >>> 8;
 }
 
-/** The header at bytes[at...]; null when there is none whose sum holds. */
+/** The header at bytes[at...]; null when there is none whose sum holds and whose numbers can be. */
 export function readHeader(bytes: Uint8Array, at = 0): FrameHeader | null {
   if (at + headerBytes > bytes.length) return null;
   const view = new DataView(bytes.buffer, bytes.byteOffset + at, headerBytes);
   if (view.getUint32(0, true) !== magic) return null;
   if (view.getUint32(4, true) !== crc32c(bytes.subarray(at + 8, at + headerBytes))) return null;
-  return {
+  const header = {
     salt: view.getBigUint64(8, true),
     number: view.getFloat64(16, true),
     position: view.getFloat64(24, true),
@@ -188,7 +188,13 @@ export function readHeader(bytes: Uint8Array, at = 0): FrameHeader | null {
     headsSum: view.getUint32(48, true),
     flags: view.getUint32(52, true),
   };
+  return canBe(header) ? header : null;
 }
+
+/** A scan goes on at a frame's end, and makes an object for each row: other numbers could hold it for ever. */
+const canBe = ({ number, position, headsBytes, bodyBytes, rows }: FrameHeader): boolean =>
+  [number, position, bodyBytes].every((count) => Number.isSafeInteger(count) && count >= 0) &&
+  headerBytes + rows * headBytesMin <= headsBytes;
 
 /** Whether the sum of an A's heads holds (header included). */
 export const isWhole = (a: Uint8Array, { headsBytes, headsSum }: FrameHeader): boolean =>

@@ -2,6 +2,7 @@
 // what was answered. SEEDS=n runs n seeds of 1,000 cases each; 150 were run when this was written.
 
 import { describe, expect, test } from "bun:test";
+import { crc32c } from "../../src/bytes/crc32c.ts";
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
 import { bytesOf } from "../../src/journal/disk.ts";
 import {
@@ -209,4 +210,34 @@ describe("a flat file is read", () => {
     expect(ask(frames.length + 3).at(-1)?.kind).toBe("lost");
     expect(ask(0)).toEqual([]);
   });
+});
+
+test.each<[string, (header: DataView) => void]>([
+  ["more rows than its heads can hold", (header) => header.setUint32(36, 100_000, true)],
+  ["heads that end within it", (header) => header.setUint32(32, 0, true)],
+  ["a frame that ends where it begins", (header) => header.setFloat64(40, -256, true)],
+  ["a body without an end", (header) => header.setFloat64(40, Infinity, true)],
+  ["no number", (header) => header.setFloat64(16, NaN, true)],
+])("a header whose sums hold is damage if it tells of %s", (_, change) => {
+  const draw = new Draw(1);
+  const file = new Uint8Array(3 * frameAlignment);
+  for (const number of [0, 1, 2]) {
+    const { log, row } = dataRow(draw, number);
+    const position = number * frameAlignment;
+    const at = { salt: 77n, number, position, flags: frameFlags.synced };
+    const { pieces } = encodeFrame([{ log, row: { ...row, meta: null, batch: null } }], at);
+    const a = bytesOf(pieces[0]);
+    const header = new DataView(a.buffer);
+    if (number === 1) change(header);
+    header.setUint32(48, crc32c(a.subarray(64, header.getUint32(32, true))), true);
+    header.setUint32(4, crc32c(a.subarray(8, 64)), true);
+    for (const copy of [position, position + a.length]) file.set(a, copy);
+  }
+  const seen: string[] = [];
+  const follow = ({ kind }: Frame | LostFrames) =>
+    expect(seen.push(kind), "it goes round in circles").toBeLessThan(10);
+  readNow(scanWal({ bytes: file.length, batches: "all", endNumber: Infinity, follow }), (range) =>
+    file.slice(range.position, range.position + range.length),
+  );
+  expect(seen).toEqual(["frame", "lost", "frame"]);
 });
