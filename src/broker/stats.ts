@@ -205,10 +205,12 @@ export class Stats implements StatsVerbs {
     return this.#parts.assignments.isAlone || this.#parts.logs.incarnationOf(logId) !== null;
   }
 
-  /** During a move the replica here may be one that is still to be filled. */
+  /** During a move the replica here may be one that is still to be filled; after it, one that has left and is not deleted yet. */
   #knowsEnd(logId: string): boolean {
-    const { assignments } = this.#parts;
-    return assignments.isAlone || (this.#holds(logId) && assignments.settled(logId).length > 0);
+    const { assignments, logs, nodeId } = this.#parts;
+    if (assignments.isAlone) return true;
+    const own = assignments.withReaders(logId).find((one) => one.nodeId === nodeId);
+    return own?.incarnation === logs.incarnationOf(logId) && assignments.settled(logId).length > 0;
   }
 
   /** Whether partitions are counted by topic: the same at every node, as it follows from the cluster's metadata. */

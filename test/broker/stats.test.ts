@@ -1,8 +1,9 @@
 // How far topics reach, and what was written to them lately, asked at every node of a cluster.
 
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { topicsNow } from "../../edge/server/stats.ts";
 import type { Step, TopicWritten } from "../../src/broker/stats.ts";
+import { Departures } from "../../src/cluster/departures.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 
@@ -181,4 +182,16 @@ test("the empty replica of a move that cannot go on does not speak for its parti
   // It fails, but makes the replica.
   await cluster.until(cluster.append(1, "t", ["v"], { partition }), 60_000);
   expect((await cluster.until(stats.ends(["t"])))[0].offline).toEqual(new Set([partition]));
+});
+
+test("nor does a replica that has left, while it waits to be deleted", async () => {
+  using _ = spyOn(Departures.prototype, "compare").mockResolvedValue(false);
+  const cluster = await clusterWith(1);
+  await writeFor(cluster, 1);
+  const former = cluster.leaderOf("t")!.nodeId;
+  const { stats, cluster: verbs } = cluster.broker(former);
+  await cluster.until(verbs.reassign([{ topic: "t", partition: 0, nodes: [1 + (former % 3)] }]));
+  await cluster.world.run(5_000);
+  await writeFor(cluster, 1);
+  expect((await cluster.until(stats.ends(["t"])))[0].ends).toEqual([2, 4, 6]);
 });
