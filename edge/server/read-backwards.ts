@@ -29,6 +29,8 @@ export interface BackwardRequest extends PageRoom {
   readonly view: TopicView;
   /** Records before these positions are wanted. */
   readonly end: Start;
+  /** `end` is where the logs ended a moment ago. */
+  readonly isLatest: boolean;
 }
 
 /** `before` as the start of a read forwards, which is the same place. */
@@ -47,7 +49,8 @@ export async function readBackwards(
   call: RouteContext,
   request: BackwardRequest,
 ): Promise<HttpAnswer> {
-  const { view, end, filter, maxRecords } = request;
+  const { view, filter, maxRecords } = request;
+  let { end } = request;
   const { services, consistency } = call;
   const partitions = end.positions.map(({ partition }) => partition);
   const bounds = await boundsOf(services, { view, partitions, consistency, seen: call.seen });
@@ -65,6 +68,14 @@ export async function readBackwards(
     return call.refuse(
       outOfRange(services, view.name, end.positions[beyond], { ...bounds[beyond] }),
     );
+  // The answer tells these bounds: a record or the end of a transaction that came since would be missing without a sign.
+  if (request.isLatest) {
+    const positions = end.positions.map((one, i) => ({
+      ...one,
+      offset: readEnd(bounds[i], call.isolation),
+    }));
+    end = { ...end, positions };
+  }
   const width = Math.ceil(maxRecords / partitions.length);
   const readers = end.positions.map(
     ({ offset }, i) =>

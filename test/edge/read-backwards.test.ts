@@ -185,3 +185,22 @@ test("as=raw is a download whatever the record says, and as=preview cuts between
   const [cut] = (await read("offset=1&as=preview")).json.records;
   expect(cut).toMatchObject({ value: value.slice(0, 9 + 66_663), valueBytes: 300_009 });
 });
+
+test("before=latest reaches the end that its answer tells, also of a log that grows meanwhile", async () => {
+  const write = () => door.ask("POST /v1/topics/t/records", { records: [{ value: "v" }] });
+  const door: DoorUnderTest = await openDoor({}, (broker) =>
+    overriding(broker, {
+      records: {
+        async currentBounds(...asked) {
+          await write();
+          return await broker.records.currentBounds(...asked);
+        },
+      },
+    }),
+  );
+  await door.ask("PUT /v1/topics/t", { partitions: 1 });
+  await write();
+  const { json } = await door.ask("GET /v1/topics/t/records?before=latest&last=1");
+  await door.close();
+  expect(json.records).toMatchObject([{ offset: json.partitions[0].highWatermark - 1 }]);
+});
