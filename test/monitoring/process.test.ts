@@ -116,7 +116,8 @@ test("no planted secret and no record gets into a bundle", async () => {
     "http.api.url": target.url.href,
     "value.converter": "StringConverter",
   });
-  await until("the record in the log", async () => node.output().includes("planted-record"));
+  // The two may lie in different partitions, and the task fails at the first that it reads.
+  await until("a record in the log", async () => /planted-(record|message)/.test(node.output()));
 
   const { out } = await runLine(`bundle --url ${node.url}`, { env: { RIVULET_TOKEN: key } });
   expect(out).not.toContain("planted");
