@@ -89,6 +89,8 @@ export interface Start {
   readonly all: boolean;
   /** In order of partition. */
   readonly positions: readonly Position[];
+  /** Those by which the positions were found, if the caller named none. */
+  readonly bounds?: readonly PartitionBounds[];
 }
 
 /** The positions, or why there are none. */
@@ -174,7 +176,7 @@ function startWithin(
   const all = partitions.length === 0;
   if (query.timestamp !== undefined)
     return offsetsAt(services, { topic: view.name, chosen, text: query.timestamp }, request).then(
-      (positions) => ("ok" in positions ? positions : { ok: true, all, positions }),
+      (positions) => ("ok" in positions ? positions : { ok: true, all, positions, bounds: chosen }),
     );
   const { last } = query;
   const from = query.from ?? otherwise;
@@ -184,7 +186,7 @@ function startWithin(
     if (last !== undefined) return { partition, offset: Math.max(logStartOffset, end - last) };
     return { partition, offset: from === "earliest" ? logStartOffset : end };
   });
-  return { ok: true, all, positions };
+  return { ok: true, all, positions, bounds: chosen };
 }
 
 export async function offsetsAt(

@@ -5,7 +5,12 @@
 // windows (backward-reader.ts).
 
 import { countWhile } from "../../src/binary-search.ts";
-import { readEnd, storedBytes, type TopicView } from "../../src/broker/broker.ts";
+import {
+  readEnd,
+  storedBytes,
+  type PartitionBounds,
+  type TopicView,
+} from "../../src/broker/broker.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { HttpAnswer } from "../http/message.ts";
@@ -29,8 +34,6 @@ export interface BackwardRequest extends PageRoom {
   readonly view: TopicView;
   /** Records before these positions are wanted. */
   readonly end: Start;
-  /** `end` is where the logs ended a moment ago. */
-  readonly isLatest: boolean;
 }
 
 /** `before` as the start of a read forwards, which is the same place. */
@@ -49,40 +52,18 @@ export async function readBackwards(
   call: RouteContext,
   request: BackwardRequest,
 ): Promise<HttpAnswer> {
-  const { view, filter, maxRecords } = request;
-  let { end } = request;
-  const { services, consistency } = call;
-  const partitions = end.positions.map(({ partition }) => partition);
-  const bounds = await boundsOf(services, { view, partitions, consistency, seen: call.seen });
+  const { view, end, filter, maxRecords } = request;
+  const { services } = call;
+  // Not asked again: beside newer bounds, a record or the end of a transaction that came since would be missing without a sign.
+  const bounds = end.bounds ?? (await boundsAround(call, request));
   if ("ok" in bounds) return call.refuse(bounds);
-  const isAhead = end.positions.some(
-    ({ offset }, i) => offset > readEnd(bounds[i], call.isolation),
-  );
-  // A replica that lags, or a leader that is deposed, cannot say that an offset is wrong, or a transaction open.
-  if (isAhead && consistency !== "linearizable") {
-    call.consistency = "linearizable";
-    return await readBackwards(call, request);
-  }
-  const beyond = end.positions.findIndex(({ offset }, i) => offset > bounds[i].highWatermark);
-  if (beyond >= 0)
-    return call.refuse(
-      outOfRange(services, view.name, end.positions[beyond], { ...bounds[beyond] }),
-    );
-  // The answer tells these bounds: a record or the end of a transaction that came since would be missing without a sign.
-  if (request.isLatest) {
-    const positions = end.positions.map((one, i) => ({
-      ...one,
-      offset: readEnd(bounds[i], call.isolation),
-    }));
-    end = { ...end, positions };
-  }
-  const width = Math.ceil(maxRecords / partitions.length);
-  const readers = end.positions.map(
-    ({ offset }, i) =>
-      new BackwardReader(bounds[i], {
-        end: Math.min(offset, readEnd(bounds[i], call.isolation)),
-        width,
-      }),
+  // What cannot be shown yet comes behind endCursor.
+  const ends = end.positions.map(({ partition, offset }, i) => {
+    return { partition, offset: Math.min(offset, readEnd(bounds[i], call.isolation)) };
+  });
+  const width = Math.ceil(maxRecords / ends.length);
+  const readers = ends.map(
+    ({ offset }, i) => new BackwardReader(bounds[i], { end: offset, width }),
   );
   const records = await merge(call, request, readers);
   if ("ok" in records) return call.refuse(records);
@@ -107,8 +88,31 @@ export async function readBackwards(
   const more = readers.some(({ hasMore }) => hasMore);
   return call.text(
     200,
-    `{"records":[${records.join(",")}],"cursor":"${cursor}","more":${more},"endCursor":"${cursors.write(end.positions)}","partitions":[${parts.join(",")}]}\n`,
+    `{"records":[${records.join(",")}],"cursor":"${cursor}","more":${more},"endCursor":"${cursors.write(ends)}","partitions":[${parts.join(",")}]}\n`,
   );
+}
+
+/** For positions that the caller has named; refuses one beyond the end of its log. */
+async function boundsAround(
+  call: RouteContext,
+  request: BackwardRequest,
+): Promise<readonly PartitionBounds[] | Refusal> {
+  const { view, end } = request;
+  const { services, consistency } = call;
+  const partitions = end.positions.map(({ partition }) => partition);
+  const bounds = await boundsOf(services, { view, partitions, consistency, seen: call.seen });
+  if ("ok" in bounds) return bounds;
+  const isAhead = end.positions.some(
+    ({ offset }, i) => offset > readEnd(bounds[i], call.isolation),
+  );
+  // A replica that lags, or a leader that is deposed, cannot say that an offset is wrong, or a transaction open.
+  if (isAhead && consistency !== "linearizable") {
+    call.consistency = "linearizable";
+    return await boundsAround(call, request);
+  }
+  const beyond = end.positions.findIndex(({ offset }, i) => offset > bounds[i].highWatermark);
+  if (beyond < 0) return bounds;
+  return outOfRange(services, view.name, end.positions[beyond], { ...bounds[beyond] });
 }
 
 /** JSON texts, newest first. The reader whose next record may be the newest hands it out, or reads its next window. */

@@ -201,8 +201,7 @@ function readFrom(
     const { last = Infinity, maxBytes = Infinity } = query;
     const { maximum, default: usual } = pageFields.maxRecords.schema;
     const maxRecords = Math.min(last, query.maxRecords ?? (last === Infinity ? usual : maximum));
-    const place = { view, end: start, isLatest: query.before === "latest" };
-    return readBackwards(call, { ...place, as, decode, filter, maxRecords, maxBytes });
+    return readBackwards(call, { view, end: start, as, decode, filter, maxRecords, maxBytes });
   }
   weighPartitions(call, start.positions.length);
   return readForwards(call, start, { view, as, filter, waitMs });

@@ -186,21 +186,46 @@ test("as=raw is a download whatever the record says, and as=preview cuts between
   expect(cut).toMatchObject({ value: value.slice(0, 9 + 66_663), valueBytes: 300_009 });
 });
 
-test("before=latest reaches the end that its answer tells, also of a log that grows meanwhile", async () => {
-  const write = () => door.ask("POST /v1/topics/t/records", { records: [{ value: "v" }] });
+test.each(["latest", "2200-01-01T00:00:00Z"])(
+  "before=%s reaches the end that its answer tells, also of a log that grows meanwhile",
+  async (before) => {
+    const write = () => door.ask("POST /v1/topics/t/records", { records: [{ value: "v" }] });
+    const door: DoorUnderTest = await openDoor({}, (broker) =>
+      overriding(broker, {
+        records: {
+          async currentBounds(...asked) {
+            await write();
+            return await broker.records.currentBounds(...asked);
+          },
+        },
+      }),
+    );
+    await door.ask("PUT /v1/topics/t", { partitions: 1 });
+    await write();
+    const { json } = await door.ask(`GET /v1/topics/t/records?before=${before}&last=1`);
+    await door.close();
+    expect(json.records).toMatchObject([{ offset: json.partitions[0].highWatermark - 1 }]);
+  },
+);
+
+test("a time whose first record is written during the search leaves nothing out", async () => {
+  const write = (timestamp: number) =>
+    door.ask("POST /v1/topics/t/records", { records: [{ value: "v", timestamp }] });
   const door: DoorUnderTest = await openDoor({}, (broker) =>
     overriding(broker, {
       records: {
-        async currentBounds(...asked) {
-          await write();
-          return await broker.records.currentBounds(...asked);
+        async listOffsets(...asked) {
+          for (const n of [1, 2]) await write(start + n);
+          return await broker.records.listOffsets(...asked);
         },
       },
     }),
   );
-  await door.ask("PUT /v1/topics/t", { partitions: 1 });
-  await write();
-  const { json } = await door.ask("GET /v1/topics/t/records?before=latest&last=1");
+  await door.ask("PUT /v1/topics/t", { partitions: 1, configs: { "retention.ms": -1 } });
+  await write(start);
+  const read = async (query: string) => (await door.ask(`GET /v1/topics/t/records?${query}`)).json;
+  const page = await read(`before=${new Date(start + 2).toISOString()}`);
+  const rest = await read(`cursor=${String(page["endCursor"])}`);
   await door.close();
-  expect(json.records).toMatchObject([{ offset: json.partitions[0].highWatermark - 1 }]);
+  expect([...numbersOf(page).toReversed(), ...numbersOf(rest)]).toEqual([0, 1, 2]);
 });

@@ -44,6 +44,7 @@ async function mixed(topic: string) {
 interface Page {
   readonly records: readonly { readonly value: string }[];
   readonly token?: string;
+  readonly endCursor?: string;
 }
 
 async function ask(path: string, body?: object): Promise<Page> {
@@ -84,6 +85,14 @@ test("reads over HTTP show what is committed, unless they ask for all", async ()
   const waiting = read("offset=4&waitMs=30000");
   await open.commit();
   expect(valuesOf(await waiting)).toBe("open plain");
+});
+
+test("what an open transaction hides from a read backwards comes behind its endCursor", async () => {
+  const open = await mixed("backwards");
+  const page = await ask("/v1/topics/backwards/records?before=6");
+  await open.commit();
+  const rest = await ask(`/v1/topics/backwards/records?cursor=${page.endCursor}&waitMs=1000`);
+  expect([page, rest].map(valuesOf)).toEqual(["committed", "open plain"]);
 });
 
 test.each([
