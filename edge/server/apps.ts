@@ -2,7 +2,7 @@
 
 import { theCluster } from "../../src/authorize.ts";
 import { granted, refuse } from "../../src/errors.ts";
-import type { JobName, JobSpec, NewJob, TaskStatus } from "../../src/jobs/job.ts";
+import { withoutQuotes, type JobName, type JobSpec, type NewJob } from "../../src/jobs/job.ts";
 import { appNameRule, isAppName } from "../../src/streams/runtime/run-options.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -71,7 +71,9 @@ export const appRoutes: readonly Route[] = [
       const jobs = await jobsOf(call);
       const { spec } = granted(await jobs.get(nameOf(call)));
       const { tasks } = granted(await jobs.status(spec));
-      const told = call.may("alter", theCluster) ? tasks : tasks.map(withoutQuotes);
+      const told = call.may("alter", theCluster)
+        ? tasks
+        : tasks.map((task) => withoutQuotes(task, "who may alter the cluster"));
       return call.json(200, { ...shown(spec), tasks: told });
     },
   }),
@@ -126,12 +128,6 @@ export const appRoutes: readonly Route[] = [
     },
   }),
 ];
-
-/** Like the log, a trace or a warning may show records. */
-function withoutQuotes(task: TaskStatus): TaskStatus {
-  const hidden = "hidden: only who may alter the cluster hears why";
-  return { ...task, trace: task.trace && hidden, warnings: task.warnings.map(() => hidden) };
-}
 
 const jobsOf = ({ services }: Pick<RouteContext, "services">) => nodePart(services, "jobs")();
 

@@ -8,6 +8,7 @@
 import { unreachable } from "../../src/assert.ts";
 import { clipped } from "../../src/clipped.ts";
 import { nearestName } from "../../src/cluster/nearest-name.ts";
+import { Fault } from "../../src/errors.ts";
 import type { JsonType, Schema } from "../contract/json-schema.ts";
 import { isObject } from "../../src/parsed-json.ts";
 
@@ -35,6 +36,13 @@ export function unknownName(what: string, name: string, known: readonly string[]
       ? `did you mean "${nearest}"?`
       : `known here: ${known.length === 0 ? "none" : known.join(", ")}`;
   return `${what} "${clipped(name)}" is unknown; ${hint}`;
+}
+
+/** For bodies without a schema. Throws invalid_request for a member that is not `known`. */
+export function checkMembers(given: unknown, known: readonly string[]): void {
+  const unknown = Object.keys(isObject(given) ? given : {}).find((name) => !known.includes(name));
+  if (unknown !== undefined)
+    throw new Fault("invalid_request", unknownName("field", unknown, known));
 }
 
 /** A value in a message: short, and on one line. */

@@ -59,6 +59,15 @@ export interface TaskStatus {
   readonly report: Readonly<Record<string, unknown>>;
 }
 
+/** For a caller who may not read the task's records, which a trace or a warning may quote. `who` may hear them. */
+export function withoutQuotes<T extends Pick<TaskStatus, "trace" | "warnings">>(
+  status: T,
+  who: string,
+): T {
+  const hidden = `hidden: only ${who} hears why`;
+  return { ...status, trace: status.trace && hidden, warnings: status.warnings.map(() => hidden) };
+}
+
 export interface LogLine {
   /** ms since the Unix epoch. */
   readonly time: number;

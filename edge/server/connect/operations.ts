@@ -8,7 +8,7 @@ import { Fault } from "../../../src/errors.ts";
 import type { Target } from "../../../src/jobs/job.ts";
 import { isObject } from "../../../src/parsed-json.ts";
 import { version } from "../../../src/version.ts";
-import { unknownName } from "../validate.ts";
+import { checkMembers } from "../validate.ts";
 import type { Line, Reply, Request } from "./request.ts";
 
 type Call = Request & { readonly connectors: ConnectorAdmin };
@@ -231,11 +231,6 @@ function offsetsIn(body: unknown): ConnectorOffset[] {
       return { partition, offset } as ConnectorOffset;
     throw invalid("A partition must be a flat JSON object, and an offset too, or null");
   });
-}
-
-function checkMembers(given: unknown, known: readonly string[]): void {
-  const unknown = Object.keys(isObject(given) ? given : {}).find((name) => !known.includes(name));
-  if (unknown !== undefined) throw invalid(unknownName("field", unknown, known));
 }
 
 function isFlat(value: unknown): boolean {

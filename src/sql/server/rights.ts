@@ -10,6 +10,7 @@
 //   to start a query                 read what it reads, write what it writes
 
 import type { Action } from "../../authorize.ts";
+import { withoutQuotes } from "../../jobs/job.ts";
 import { topicOfView } from "../../views/table.ts";
 import type { Catalogue, CatalogueChange, PersistentQuery, Source } from "../catalogue.ts";
 import { planPull } from "../plan/transient.ts";
@@ -37,10 +38,8 @@ export const showsQuery = (
 
 /** Its trace and its warnings may quote a record. */
 export function factsFor(rights: Pick<Rights, "may">, facts: QueryFacts): QueryFacts {
-  const { query, trace, warnings } = facts;
-  if (query.reads.every((source) => rights.may("read", topicOf(source)))) return facts;
-  const hidden = "hidden: only who may read all its inputs hears why";
-  return { ...facts, trace: trace && hidden, warnings: warnings.map(() => hidden) };
+  const mayRead = facts.query.reads.every((source) => rights.may("read", topicOf(source)));
+  return mayRead ? facts : withoutQuotes(facts, "who may read all its inputs");
 }
 
 /** Before it is planned: a refusal of the planner may tell a source's columns. */

@@ -9,7 +9,7 @@ import { objectOf, text, type Reader } from "../../../../src/registry/json-field
 import { headerNames } from "../../../contract/names.ts";
 import type { RecordInput } from "../../record-json.ts";
 import type { RouteContext } from "../../route-context.ts";
-import { unknownName } from "../../validate.ts";
+import { checkMembers } from "../../validate.ts";
 import { webhookRecord } from "../../webhook.ts";
 import { admit, append, newRecord, writableTopic } from "../kafka-rest/append.ts";
 import { listUpTo, natural, recordsBody, type RawJson } from "../kafka-rest/json-body.ts";
@@ -36,7 +36,7 @@ const readPair = objectOf({ key: textOf, value: data });
 function readHeader(sent: unknown, at: string) {
   const { key, value = null } = readPair(sent, at);
   if (key === undefined) throw new Fault("invalid_request", "A header must have a key");
-  checkMembers(sent as object, ["key", "value"]);
+  checkMembers(sent, ["key", "value"]);
   return [key, value] as const;
 }
 
@@ -51,13 +51,6 @@ const messageReaders = {
 const readMessage = objectOf(messageReaders);
 /** Who sends on a message that was read sends its offset too. */
 const messageMembers = [...Object.keys(messageReaders), "offset"];
-
-/** With a misspelt key or partition a message would be written elsewhere. */
-function checkMembers(sent: object, known: readonly string[]): void {
-  const unknown = Object.keys(sent).find((name) => !known.includes(name));
-  if (unknown !== undefined)
-    throw new Fault("invalid_request", unknownName("field", unknown, known));
-}
 
 async function produceFromPath({ http, params, query }: RestCall) {
   const key = query.get("key");
@@ -76,7 +69,8 @@ async function produceFromBody({ http }: RestCall) {
     if (topic === "") throw new Fault("invalid_request", "A message must name its topic");
     if (!Object.hasOwn(sent as object, "value"))
       throw new Fault("invalid_request", "A message must have a value; null is a tombstone");
-    checkMembers(sent as object, messageMembers);
+    // With a misspelt key or partition it would be written elsewhere.
+    checkMembers(sent, messageMembers);
     return { topic, record: newRecord({ ...parts, headers }) };
   });
   return http.json(200, await produce(http, messages));
