@@ -1,78 +1,73 @@
-// A table's unique indexes, and whether a record's key finds its one row by them.
+// The unique indexes of a task's tables, and whether a record's key finds its one row by them.
 //
 // Without one, MySQL's upsert adds a row each time, and an update or a delete takes every row that matches. Left to the user:
 // fields that pk.fields names may update and delete several rows, and so may any key where the table has no such index.
 
 import { DataError } from "../../data.ts";
 import type { Change } from "./changes.ts";
-import { columnOf, select, type Database, type Dialect, type Table } from "./database.ts";
+import { columnOf, select, type Database, type Table } from "./database.ts";
 import type { SinkSettings } from "./sink-settings.ts";
 
-/** The names of the columns of each unique index; null: it is a view, whose table has them. */
-type TableKeys = readonly (readonly string[])[] | null;
+export class TableKeys {
+  readonly #database: Database;
+  readonly #config: SinkSettings;
+  /** By table, the names of the columns of each unique index. None for a view, whose table has them. */
+  readonly #indexes = new Map<string, readonly (readonly string[])[]>();
+  /** The tables that some key has fitted, also one of a batch that was refused and comes again in halves. */
+  readonly #fitted = new Set<string>();
 
-export interface KeyedTable {
-  readonly table: Table;
-  readonly keys: TableKeys;
+  constructor(database: Database, config: SinkSettings) {
+    this.#database = database;
+    this.#config = config;
+  }
+
+  /** Asks the database anew. It leaves out an index with a part that no record can name, such as an expression. */
+  async read(table: Table, path: readonly string[]): Promise<void> {
+    if (this.#config["insert.mode"] === "insert" && !this.#config["delete.enabled"]) return;
+    const query = this.#database.dialect.uniqueIndexes(path.at(-2) ?? null, path.at(-1)!);
+    const { rows } = await select(this.#database, ...query);
+    const indexes = [...Map.groupBy(rows, ([index]) => index).values()]
+      .map((parts) => parts.map(([, part]) => columnOf(table, (part as string | null) ?? "")?.name))
+      .filter((names): names is string[] => !names.includes(undefined));
+    if (rows.some(([index]) => index === null)) this.#indexes.delete(table.name);
+    else this.#indexes.set(table.name, indexes);
+  }
+
+  /** Of the first change whose key does not fit. It is a DataError only where another record's key has fitted: else the table or the
+   *  settings are wrong, and a tolerant task would pass over everything. A change event's key is that of all its table's rows. */
+  faultOf(table: Table, changes: readonly Change[]): Error | null {
+    const indexes = this.#indexes.get(table.name);
+    if (indexes === undefined) return null;
+    if (!this.#fitted.has(table.name) && changes.some((change) => this.#fits(table, change)))
+      this.#fitted.add(table.name);
+    const { "pk.mode": mode, "pk.fields": named } = this.#config;
+    const mayDiffer = indexes.length > 0 && mode !== "kafka" && named.length === 0;
+    const checked = mayDiffer ? ["upsert", "update", "delete"] : ["upsert"];
+    const misfit = changes.find((one) => checked.includes(one.kind) && !this.#fits(table, one));
+    if (misfit === undefined) return null;
+    const isStray = mayDiffer && this.#fitted.has(table.name) && !misfit.isCaptured;
+    return new (isStray ? DataError : Error)(refusalOf(table, misfit));
+  }
+
+  /** Whether a unique index finds the change's row. */
+  #fits(table: Table, { kind, key }: Change): boolean {
+    const names = key.map(({ name }) => columnOf(table, name)?.name);
+    const mayHaveMore = kind !== "upsert" || this.#database.dialect.upsertsByAnyIndex;
+    return this.#indexes
+      .get(table.name)!
+      .some(
+        (index) =>
+          index.every((name) => names.includes(name)) &&
+          (mayHaveMore || names.every((name) => index.includes(name!))),
+      );
+  }
 }
 
-interface KeyRules {
-  readonly dialect: Dialect;
-  readonly config: SinkSettings;
-  /** The task has seen a key that fits this table. */
-  readonly hasFitted: boolean;
-}
-
-/** Without those that have a part which no record can name: an expression, a hidden column. */
-export async function keysOf(
-  database: Database,
-  table: Table,
-  path: readonly string[],
-): Promise<TableKeys> {
-  const [schema, name] = [path.at(-2) ?? null, path.at(-1)!];
-  const { rows } = await select(database, ...database.dialect.uniqueIndexes(schema, name));
-  if (rows.some(([index]) => index === null)) return null;
-  return [...Map.groupBy(rows, ([index]) => index).values()]
-    .map((parts) => parts.map(([, part]) => columnOf(table, (part as string | null) ?? "")?.name))
-    .filter((names): names is string[] => !names.includes(undefined));
-}
-
-/** Of the first change whose key does not fit. It is a DataError only where another record's key has fitted: else the table or the
- *  settings are wrong, and a tolerant task would pass over everything. A change event's key is that of all its table's rows. */
-export function keyFault(
-  { table, keys }: KeyedTable,
-  changes: readonly Change[],
-  { dialect, config, hasFitted }: KeyRules,
-): Error | null {
-  if (keys === null) return null;
-  const mayDiffer =
-    keys.length > 0 && config["pk.mode"] !== "kafka" && config["pk.fields"].length === 0;
-  const misfit = changes.find((change) => {
-    const { kind } = change;
-    const isChecked = kind === "upsert" || (mayDiffer && (kind === "update" || kind === "delete"));
-    return isChecked && !fits({ table, keys }, change, dialect);
-  });
-  if (misfit === undefined) return null;
-  const fields = misfit.key.map(({ name }) => name).join(", ");
+function refusalOf(table: Table, { kind, key }: Change): string {
+  const fields = key.map(({ name }) => name).join(", ");
   const cure =
-    misfit.kind === "upsert"
+    kind === "upsert"
       ? "see to pk.mode and pk.fields"
-      : `name the key's fields in pk.fields to ${misfit.kind} all rows that match`;
-  const fault = `Cannot ${misfit.kind} a row of ${table.name}: it has no unique index of the key (${fields.slice(0, 300)}). Create one, or ${cure}`;
-  return mayDiffer && hasFitted && !misfit.isCaptured ? new DataError(fault) : new Error(fault);
-}
-
-/** Whether a unique index finds the change's row. */
-export function fits(
-  { table, keys }: KeyedTable,
-  { kind, key }: Change,
-  { upsertsByAnyIndex }: Dialect,
-): boolean {
-  const names = key.map(({ name }) => columnOf(table, name)?.name);
-  const mayHaveMore = kind !== "upsert" || upsertsByAnyIndex;
-  return (keys ?? []).some(
-    (index) =>
-      index.every((name) => names.includes(name)) &&
-      (mayHaveMore || names.every((name) => index.includes(name!))),
-  );
+      : `name the key's fields in pk.fields to ${kind} all rows that match`;
+  return `Cannot ${kind} a row of ${table.name}: it has no unique index of the key (${fields.slice(0, 300)}). Create one, or ${cure}`;
 }

@@ -16,7 +16,7 @@ import {
   type Table,
 } from "./database.ts";
 import type { SinkSettings } from "./sink-settings.ts";
-import { fits, keyFault, keysOf, type KeyedTable } from "./table-keys.ts";
+import { TableKeys } from "./table-keys.ts";
 
 /** The path under which the database has this table; null: it has none. */
 export async function findTable(
@@ -38,13 +38,13 @@ export async function findTable(
 export class Tables {
   readonly #database: Database;
   readonly #config: SinkSettings;
-  readonly #known = new Map<string, KeyedTable>();
-  /** Those that some key has fitted, also one of a batch that was refused and comes again in halves. */
-  readonly #fitted = new Set<string>();
+  readonly #keys: TableKeys;
+  readonly #known = new Map<string, Table>();
 
   constructor(database: Database, config: SinkSettings) {
     this.#database = database;
     this.#config = config;
+    this.#keys = new TableKeys(database, config);
   }
 
   /** The table of these changes, with all columns that they need; null: there is none, and they only delete. Not within
@@ -52,37 +52,28 @@ export class Tables {
   async readyFor(changes: readonly Change[]): Promise<Table | null> {
     const [{ table: path }] = changes;
     const known = this.#known.get(path.join("."));
-    if (known && missingIn(known.table, changes).length === 0 && !this.#keyFault(known, changes))
-      return known.table;
+    if (known && missingIn(known, changes).length === 0 && !this.#keys.faultOf(known, changes))
+      return known;
     const writes = changes.filter(({ kind }) => kind !== "delete" && kind !== "truncate");
     const found = await findTable(this.#database, path);
     if (found === null && writes.length === 0) return null;
     const stored = found ?? (await this.#create(writes));
     const narrow = await this.#describe(quotedTable(this.#database.dialect, stored));
-    const findsRows = this.#config["insert.mode"] !== "insert" || this.#config["delete.enabled"];
-    const keys = findsRows ? await keysOf(this.#database, narrow, stored) : [];
+    await this.#keys.read(narrow, stored);
     // First, or a stray key would leave its columns behind.
-    const fault = this.#keyFault({ table: narrow, keys }, changes);
+    const fault = this.#keys.faultOf(narrow, changes);
     if (fault !== null) throw fault;
     const table = await this.#widen(narrow, changes);
-    this.#known.set(path.join("."), { table, keys });
+    this.#known.set(path.join("."), table);
     return table;
   }
 
   /** Looks again at a table that readyFor() gave. `path`: with dots. */
   async hasChanged(path: string): Promise<boolean> {
-    const { table: before, keys } = this.#known.get(path)!;
+    const before = this.#known.get(path)!;
     const now = await this.#describe(before.name);
-    this.#known.set(path, { table: now, keys });
+    this.#known.set(path, now);
     return JSON.stringify([...now.columns]) !== JSON.stringify([...before.columns]);
-  }
-
-  #keyFault(keyed: KeyedTable, changes: readonly Change[]): Error | null {
-    const { dialect } = this.#database;
-    const { name } = keyed.table;
-    const hasFitted = this.#fitted.has(name) || changes.some((one) => fits(keyed, one, dialect));
-    if (hasFitted) this.#fitted.add(name);
-    return keyFault(keyed, changes, { dialect, config: this.#config, hasFitted });
   }
 
   /** Gives its path. */
