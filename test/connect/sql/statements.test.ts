@@ -4,6 +4,7 @@ import { expect, test } from "bun:test";
 import { reduced, type Change } from "../../../src/connect/connectors/sql/changes.ts";
 import type { Dialect } from "../../../src/connect/connectors/sql/database.ts";
 import { statementsOf } from "../../../src/connect/connectors/sql/statements.ts";
+import type { Typed } from "../../../src/connect/converters/wire.ts";
 
 const change = (kind: Change["kind"], key: object): Change => ({
   table: ["t"],
@@ -37,6 +38,7 @@ test.each([
   [16_777_218, "int32", false],
   [2n ** 60n, "int64", false],
   [123_456_790, undefined, false],
+  [123_456_790, "int32", true],
   [2_147_483_650, undefined, false],
   [10n ** 20n, undefined, false],
   [16_777_217, "float64", false],
@@ -44,15 +46,25 @@ test.each([
 ] as const)(
   "%p of the type %p is refused for a column of float32: %p",
   (value, type, isRefused) => {
-    const dialect = { quote: '"', placeholder: String } as unknown as Dialect;
-    const column = { name: "a", schema: { type: "float32" } } as const;
-    const table = { name: "t", columns: new Map([["a", column]]) };
-    const row = {
-      ...change("insert", {}),
-      others: [{ name: "a", schema: type && { type }, value }],
-    };
-    const write = () => statementsOf([[table, row]], { dialect, rowsMax: 1 });
+    const write = () => cellsOf("float32", { schema: type && { type }, value });
     if (isRefused) expect(write).toThrow("all digits");
     else expect(write).not.toThrow();
   },
 );
+
+function cellsOf(type: "float32" | "float64", member: Typed) {
+  const dialect = { quote: '"', placeholder: String } as unknown as Dialect;
+  const table = { name: "t", columns: new Map([["a", { name: "a", schema: { type } }]]) };
+  const row = { ...change("insert", {}), others: [{ name: "a", ...member }] };
+  return statementsOf([[table, row]], { dialect, rowsMax: 1 })[0].cells;
+}
+
+test("an int64 is not taken for the first digits of a double", () => {
+  const value = 1_152_921_504_606_847_000n;
+  expect(cellsOf("float64", { value })).toEqual([value]);
+  expect(() => cellsOf("float64", { schema: { type: "int64" }, value })).toThrow("all digits");
+});
+
+test("a large number goes to a column of float32 as it is held there, or MySQL would not find its row", () => {
+  expect(cellsOf("float32", { value: 10n ** 20n })).toEqual([Math.fround(1e20)]);
+});

@@ -1,6 +1,7 @@
 // Changes as SQL statements, in their order: those that follow each other and look alike share one.
 
 import { weightOf } from "../../batches.ts";
+import type { Typed } from "../../converters/wire.ts";
 import { DataError, type Schema } from "../../data.ts";
 import { isRoundedByDouble } from "../../infer.ts";
 import { meaningOf } from "../../meaning.ts";
@@ -138,11 +139,13 @@ function checkedCell(dialect: Dialect, table: Table, { name, schema, value }: Me
   if (isJson && schema?.items) return cellOf({ ...dialect, hasArrays: false }, schema, value);
   if (isJson && typeof value === "boolean") return String(value);
   if (takesList && schema === undefined && isFlatList(value)) return cellOf(dialect, texts, value);
-  if (column?.type === "float32" && !schema?.type.startsWith("float") && isRoundedByFloat(value))
+  if (isRoundedByFloat(column, { schema, value }))
     throw new DataError(`The column ${name} of ${table.name} ${tooLong}: change its type`);
   // MySQL compares a FLOAT as a double, so 0.1 would not find its row.
-  if (column?.type === "float32" && typeof value === "number" && Math.fround(value) !== 0)
-    return Number.isFinite(Math.fround(value)) ? Math.fround(value) : value;
+  if (column?.type === "float32" && (typeof value === "number" || typeof value === "bigint")) {
+    const float = Math.fround(Number(value));
+    if (float !== 0 && Number.isFinite(float)) return float;
+  }
   // To MariaDB, false equals every text that is no number. A number is sent as its text.
   if (typeof value === "boolean" && (bits || isText || column?.type === "bytes"))
     return bits === "bytes" ? value : Number(value);
@@ -182,9 +185,8 @@ const isOfTimes = (kind: string | undefined, holdsTimes = false): boolean =>
 const isFlatList = (value: unknown): boolean =>
   Array.isArray(value) && value.every((item) => item === null || typeof item !== "object");
 
-/** What a column of plain numbers would round without a word; null: nothing. */
+/** What a column of integers would round without a word; null: nothing. */
 function lossOf({ roundsFractions }: Dialect, { type }: Schema, cell: Cell): string | null {
-  if (type === "float64") return isRoundedByDouble(cell) ? tooLong : null;
   if (!type.startsWith("int") || Number.isInteger(cell)) return null;
   const text = String(cell);
   if (roundsFractions && (typeof cell === "number" || /^-?\d*\.0*[1-9]\d*$/.test(text)))
@@ -194,12 +196,17 @@ function lossOf({ roundsFractions }: Dialect, { type }: Schema, cell: Cell): str
     : null;
 }
 
-/** It is a whole number of which a float32 would lose digits. JSON has a large float as its first digits, and zeros. */
-function isRoundedByFloat(value: unknown): boolean {
+/** It is a whole number of which a column of floats or doubles would lose digits. */
+function isRoundedByFloat(column: Schema | undefined, { schema, value }: Typed): boolean {
+  if (!column?.type.startsWith("float") || schema?.type.startsWith("float")) return false;
   if (typeof value !== "bigint" && !Number.isSafeInteger(value)) return false;
-  const [double, float] = [Number(value), Math.fround(Number(value))];
+  const double = Number(value);
+  const held = column.type === "float32" ? Math.fround(double) : double;
+  if (schema !== undefined)
+    return !Number.isFinite(held) || BigInt(held) !== BigInt(value as number);
+  // JSON has a large float as its first digits, and zeros.
   const isKept =
-    float === double || [6, 7, 8, 9].some((digits) => +float.toPrecision(digits) === double);
+    held === double || [6, 7, 8, 9].some((digits) => +held.toPrecision(digits) === double);
   return !isKept || isRoundedByDouble(value);
 }
 
