@@ -108,7 +108,6 @@ class Reader {
       M = Q * 3 - 2,
       d = 1,
       D,
-      E,
       a = 1,
       h = 0,
       K = h % 12,
@@ -125,9 +124,17 @@ class Reader {
     const time = A ?? ((H * 60 + m) * 60 + s) * 1000 + S;
     const isWholeDate =
       ("y" in this.values || "Y" in this.values) && ("d" in this.values || D !== undefined);
-    const isOtherDay = E !== undefined && E !== numberOf("E", new Date(days * dayMs));
-    const isOtherHalf = "a" in this.values && a !== numberOf("a", new Date(time));
-    return time > dayMs || (isWholeDate && isOtherDay) || isOtherHalf ? NaN : days * dayMs + time;
+    const date = new Date(days * dayMs);
+    const isContradicted =
+      (isWholeDate && this.#differs("E", date)) ||
+      (D !== undefined && (this.#differs("M", date) || this.#differs("d", date))) ||
+      this.#differs("a", new Date(time));
+    return time > dayMs || isContradicted ? NaN : days * dayMs + time;
+  }
+
+  /** The text has told this field, and otherwise. */
+  #differs(letter: string, local: Date): boolean {
+    return letter in this.values && this.values[letter] !== numberOf(letter, local);
   }
 
   /** Where a week stands for the day: its Sunday, unless a weekday is told. NaN for a week that the year or month lacks. */
@@ -157,9 +164,7 @@ class Reader {
   #name(field: Field): boolean {
     for (const count of this.#isLenient ? [4, 3] : [field.count]) {
       const index = namesOf({ ...field, count })!.findIndex((name) => this.#take(name));
-      if (index < 0) continue;
-      this.values[synonyms[field.letter] ?? field.letter] = index + 1;
-      return true;
+      if (index >= 0) return this.#keep(synonyms[field.letter] ?? field.letter, index + 1);
     }
     return false;
   }
@@ -182,8 +187,12 @@ class Reader {
     let value = Number(letter === "S" ? digits.padEnd(3, "0").slice(0, 3) : digits);
     if ("yY".includes(name) && count === 2 && digits.length === 2)
       value += this.#isLenient && value >= 50 ? 1900 : 2000;
-    this.values[name] = value;
-    return true;
+    return this.#keep(name, value);
+  }
+
+  /** False if it was told otherwise before: by "yyyy-MM-dd HH:MM" the minute would become the month. */
+  #keep(letter: string, value: number): boolean {
+    return (this.values[letter] ??= value) === value;
   }
 
   #zone({ letter }: Field): boolean {

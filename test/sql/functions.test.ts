@@ -108,6 +108,13 @@ const cases = casesOf(String.raw`
   PARSE_TIMESTAMP('2021-07-01 08:03 PM', 'yyyy-MM-dd HH:mm a') ==> null!
   PARSE_TIME('12:03 AM', 'kk:mm a') ==> null!
   PARSE_TIMESTAMP('2021070112', 'yyyyMMdd') ==> null!
+  STRINGTODATE('2021-07-01', 'yyyy-MM-DD') ==> null!
+  PARSE_DATE('2021-07-01', 'YYYY-MM-DD') ==> null!
+  STRINGTODATE('1970-02-02 032', 'yyyy-MM-dd DDD') ==> null!
+  STRINGTODATE('1970-02-01 032 Feb', 'yyyy-MM-dd DDD MMM') ==> 31
+  PARSE_TIMESTAMP('2021-07-01 10:05', 'yyyy-MM-dd HH:MM') ==> null!
+  PARSE_TIMESTAMP('2021-07-01 10:30', 'yyyy-mm-dd HH:mm') ==> null!
+  PARSE_DATE('2021-07-01 Jan', 'yyyy-MM-dd MMM') ==> null!
   STRINGTODATE('20211-07-01', 'uuuu-MM-dd') ==> null!
   ARRAY[STRINGTODATE('1970-032', 'yyyy-DDD'), UNIX_DATE(), UNIX_TIMESTAMP()] ==> [31, 1, 86400001]
 
