@@ -179,6 +179,9 @@ const uriModes = { rw: "mode=rwc", ro: "mode=ro", immutable: "mode=ro&immutable=
 /** How libSQL is told of a file. The default VFS of 0.5.29 is a layer for ciphers that drops the error of a read, so that the page
  *  is what its memory held before: a query would answer with rows of another file, and a checkpoint would write them. */
 export function sqliteUri(path: string, mode: OpenMode): string {
+  // It would end the process, and escaped it would end the path.
+  if (path.includes("\0"))
+    throw new Fault("storage_failed", `Cannot open ${JSON.stringify(path)}: it has a NUL`);
   const vfs = process.platform === "win32" ? "win32" : "unix";
   const escaped = path.replace(/[%?#']|^\/(?=\/)/g, (c) => `%${c.charCodeAt(0).toString(16)}`);
   return `file:${escaped}?vfs=${vfs}&${uriModes[mode]}`;

@@ -85,6 +85,11 @@ test("bytes of shared memory are bound like any others", () => {
   db.close();
 });
 
+test.each(["rw", "ro", "immutable"] as const)("a path with a NUL is refused: %s", (mode) => {
+  expect(code(() => openSqlite(join(root, "cut\0.db"), mode))).toBe("storage_failed");
+  expect(existsSync(join(root, "cut"))).toBe(false);
+});
+
 test("faults carry codes: no database, no room, a lock, a file that is not there", () => {
   writeFileSync(join(root, "garbage.db"), "x".repeat(8_192));
   const garbage = openSqlite(join(root, "garbage.db"), "ro");
