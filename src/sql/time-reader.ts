@@ -181,8 +181,7 @@ class Reader {
     if (digits.length < (isLoose ? 1 : count) || digits.length > 15) return false;
     const name = synonyms[letter] ?? letter;
     // Else a year takes all digits that are too many: "2021070112" by "yyyyMMdd".
-    if (!this.#isLenient && "yY".includes(name) && count >= 4 && digits.length > count)
-      return false;
+    if (!isLoose && "yY".includes(name) && count >= 4 && digits.length > count) return false;
     this.at += digits.length;
     let value = Number(letter === "S" ? digits.padEnd(3, "0").slice(0, 3) : digits);
     if ("yY".includes(name) && count === 2 && digits.length === 2)

@@ -108,6 +108,7 @@ const cases = casesOf(String.raw`
   PARSE_TIMESTAMP('2021-07-01 08:03 PM', 'yyyy-MM-dd HH:mm a') ==> null!
   PARSE_TIME('12:03 AM', 'kk:mm a') ==> null!
   PARSE_TIMESTAMP('2021070112', 'yyyyMMdd') ==> null!
+  PARSE_DATE('2021070112', 'yyyyMMdd') ==> null!
   STRINGTODATE('2021-07-01', 'yyyy-MM-DD') ==> null!
   PARSE_DATE('2021-07-01', 'YYYY-MM-DD') ==> null!
   STRINGTODATE('1970-02-02 032', 'yyyy-MM-dd DDD') ==> null!
