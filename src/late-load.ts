@@ -13,9 +13,6 @@ const spareMin = 8;
 /** Between two looks at the descriptors. */
 export const shortagePauseMs = 250;
 
-/** Deno 2.9 keeps two descriptors for ever of each ended Worker that had loaded a native addon, such as libSQL. */
-export const endedWorkersLeak = "Deno" in globalThis;
-
 /** Calls `load` as soon as there are descriptors for it, and again if it fails while there are none. Rejects as `load` does
  *  otherwise; with the Fault shutting_down if `closed` aborts during the wait. */
 export async function loadLate<Loaded>(

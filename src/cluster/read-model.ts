@@ -8,7 +8,8 @@
 import type { Change, ClusterState, NodeState, TopicState } from "./cluster-state.ts";
 import { idsOf } from "./layout.ts";
 import type { Timer, World } from "../world.ts";
-import { endedWorkersLeak, lacksDescriptors, shortagePauseMs } from "../late-load.ts";
+import { endedWorkersLeak } from "../ended-workers.ts";
+import { lacksDescriptors, shortagePauseMs } from "../late-load.ts";
 import { WorkerPort } from "../journal/worker-port.ts";
 import { messageOf } from "../errors.ts";
 import type { ReadModelVerbs } from "./read-model-worker.ts";

@@ -5,7 +5,8 @@
 
 import process from "node:process";
 import { Worker } from "node:worker_threads";
-import { endedWorkersLeak, lacksDescriptors } from "../late-load.ts";
+import { canEndBusyWorkers, endedWorkersLeak } from "../ended-workers.ts";
+import { lacksDescriptors } from "../late-load.ts";
 import { workerUrl } from "../program-files.ts";
 import { systemWorld as world } from "../world.ts";
 import { beatMs, lateTrace, stopMs, traceOf } from "./messages.ts";
@@ -13,9 +14,6 @@ import type { FromProcess, FromWorker, ToProcess } from "./messages.ts";
 
 /** Counted in beats, not by the clock: a machine that slept has no hanging Workers. */
 const silentBeatsMax = 30_000 / beatMs;
-
-/** On Deno 2.9 terminate() resolves at once, and a Worker that is busy runs on. There one that is late to stop says so itself. */
-const canEndBusyWorkers = !("Deno" in globalThis);
 
 const busyTrace =
   "It has kept its thread busy for 30 s without a pause, and was ended. See to its regular expressions, its query or its own code";
@@ -33,6 +31,7 @@ process.on("disconnect", die);
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => undefined);
 process.on("message", ({ run, message }: ToProcess) => {
   if (message.type === "start") start(run);
+  // Elsewhere one that is late to stop says so itself, which shows that it is not busy.
   if (message.type === "stop" && canEndBusyWorkers)
     world.setTimer(stopMs, () => end(run, lateTrace));
   runs.get(run)?.worker.postMessage(message, []);

@@ -12,7 +12,7 @@ import { privateSlice } from "../bytes/slab-pool.ts";
 import { Fault, refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { collectInWorkers, WorkerPort } from "../journal/worker-port.ts";
-import { endedWorkersLeak } from "../late-load.ts";
+import { endedWorkersLeak } from "../ended-workers.ts";
 import {
   attribute,
   batchHeaderBytes,
