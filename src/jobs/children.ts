@@ -1,15 +1,26 @@
 // The child processes of a node, by name, and the memory that they may take.
 //
-// Promise: none stays above --job-memory for more than a beat, and all together not above half of the machine. For the sum,
-// whoever takes the most loses its largest process. But a shared one would come back as large, so before that the tasks of others
-// move together. Tasks without room share a process by owner. Refusing them would be for good: a task takes several times as
-// much alone, and never goes back to the common process. Left to others: starting anew.
+// A process has one task, or is shared: its name is then its owner's. Promise: none stays above --job-memory for more than a
+// beat, and all together not above half of the machine. For the sum:
+//
+//   get()        a task without room goes into its owner's shared process. Refusing it would be for good: a task takes several
+//                times as much alone, and never goes back to the common process
+//   #relieve()   whoever takes the most loses its largest process. A shared one would come back as large, so before that the
+//                tasks of others move into theirs
+//
+// Left to others: starting anew.
 
 import { totalmem } from "node:os";
 import process from "node:process";
 import type { Child } from "./child.ts";
 
 type Measured = Pick<Child, "memoryBytes" | "runs" | "isDead" | "kill">;
+
+interface Entry<One = Measured> {
+  readonly name: string;
+  readonly owner: string;
+  readonly child: One;
+}
 
 /** What a process with one Worker takes at least. It counts so while it starts. */
 const startBytes = 64 * 2 ** 20;
@@ -20,7 +31,7 @@ export class Children<One extends Measured = Child> {
   readonly #spawn: (measured: () => void) => One;
   readonly #eachBytesMax: number;
   readonly #allBytesMax: number;
-  readonly #all = new Map<string, { readonly child: One; readonly owner: string }>();
+  readonly #all = new Map<string, Entry<One>>();
   /** Names that were ended to make room. They share even if there is room by then, or a hoarder could end them again and again. */
   readonly #moving = new Set<string>();
 
@@ -43,8 +54,13 @@ export class Children<One extends Measured = Child> {
     const shares = this.#moving.delete(name) || this.#overdrawn(owner) !== null;
     if (shares && name !== owner) return this.get(owner, owner);
     const child: One = this.#spawn(() => this.#limit(child));
-    this.#all.set(name, { child, owner });
+    this.#all.set(name, { name, owner, child });
     return child;
+  }
+
+  /** The task of this name has left the node. */
+  forget(name: string): void {
+    this.#moving.delete(name);
   }
 
   kill(why: string): void {
@@ -54,28 +70,22 @@ export class Children<One extends Measured = Child> {
   #limit(measured: One): void {
     if (measured.memoryBytes > this.#eachBytesMax)
       measured.kill(`took more than the ${megabytes(this.#eachBytesMax)} MB of --job-memory`);
-    for (let owner = this.#overdrawn(); owner !== null; owner = this.#overdrawn()) {
-      const shared = this.#all.get(owner)?.child;
-      // The shared one counts by the task, and for one more: only moving tasks into it saves memory.
-      const size = (one: One): number => one.memoryBytes / (one === shared ? one.runs + 1 : 1);
-      const own = this.#alive().flatMap((one) => (one.owner === owner ? [one.child] : []));
-      const [largest] = own.toSorted((a, b) => size(b) - size(a));
-      if (largest !== shared || !this.#moveTask(owner))
-        largest.kill(`was ended: ${this.#shortage(owner)}`);
-    }
+    for (let owner = this.#overdrawn(); owner !== null; owner = this.#overdrawn())
+      this.#relieve(owner);
   }
 
-  /** Ends the process of one task whose owner has others, and is not `payer`. False: there is none. */
-  #moveTask(payer: string): boolean {
+  /** Ends one process. */
+  #relieve(payer: string): void {
     const byOwner = Map.groupBy(this.#alive(), ({ owner }) => owner);
-    for (const [name, { child, owner }] of this.#all) {
-      if (child.isDead || name === owner || owner === payer) continue;
-      if (byOwner.get(owner)!.length === 1) continue;
-      child.kill(`was ended, and its task will share one: ${this.#shortage(payer)}`);
-      this.#moving.add(name);
-      return true;
-    }
-    return false;
+    const [largest] = byOwner.get(payer)!.toSorted((a, b) => weightOf(b) - weightOf(a));
+    const movable = this.#alive().find(
+      (one) => !isShared(one) && one.owner !== payer && byOwner.get(one.owner)!.length > 1,
+    );
+    const shortage = `the processes of this node's jobs may take ${megabytes(this.#allBytesMax)} MB together, and those of ${payer} take the most`;
+    if (isShared(largest) && movable !== undefined) {
+      movable.child.kill(`was ended, and its task will share one: ${shortage}`);
+      this.#moving.add(movable.name);
+    } else largest.child.kill(`was ended: ${shortage}`);
   }
 
   /** Who takes the most, if all together take too much. `starting`: the owner of one more process. */
@@ -87,14 +97,16 @@ export class Children<One extends Measured = Child> {
     return [...taken].toSorted((a, b) => b[1] - a[1])[0][0];
   }
 
-  #alive() {
+  #alive(): Entry[] {
     return [...this.#all.values()].filter(({ child }) => !child.isDead);
   }
-
-  #shortage(owner: string): string {
-    return `the processes of this node's jobs may take ${megabytes(this.#allBytesMax)} MB together, and those of ${owner} take the most`;
-  }
 }
+
+const isShared = ({ name, owner }: Entry): boolean => name === owner;
+
+/** A shared one counts by the task, and for one more: only moving tasks into it saves memory. */
+const weightOf = (one: Entry): number =>
+  one.child.memoryBytes / (isShared(one) ? one.child.runs + 1 : 1);
 
 const megabytes = (bytes: number): number => Math.round(bytes / 2 ** 20);
 

@@ -70,6 +70,11 @@ export class Launcher {
     return run;
   }
 
+  /** No further run of this client will be started. */
+  forget(clientId: string): void {
+    this.#children.forget(clientId);
+  }
+
   /** Kills what still runs. */
   async close(): Promise<void> {
     this.#isClosed = true;

@@ -42,6 +42,7 @@ export class Supervisor {
   /** Settles with gone(). */
   readonly done: Promise<void>;
   readonly #parts: SupervisorParts;
+  readonly #clientId: string;
   #wanted: JobSpec | null;
   #changed = Promise.withResolvers<null>();
   #started = Promise.withResolvers<null>();
@@ -53,6 +54,7 @@ export class Supervisor {
 
   constructor(parts: SupervisorParts, spec: JobSpec) {
     this.#parts = parts;
+    this.#clientId = fenceIdOf({ ...spec, task: parts.index });
     this.#wanted = spec;
     this.done = this.#supervise();
   }
@@ -119,6 +121,7 @@ export class Supervisor {
       }));
       if (ending !== null) await within(this.#parts.world, this.#noteFailure(ending), changed);
     }
+    this.#parts.launcher.forget(this.#clientId);
     this.#parts.gone();
   }
 
@@ -126,10 +129,9 @@ export class Supervisor {
   async #runOnce(spec: JobSpec, changed: Promise<null>): Promise<Ending | null> {
     const { world, launcher, index, stateFolder, owns } = this.#parts;
     mkdirSync(stateFolder, { recursive: true });
-    const clientId = fenceIdOf({ ...spec, task: index });
     const run = await launcher.start({
       ...spec,
-      clientId,
+      clientId: this.#clientId,
       task: { spec, index, stateFolder },
       processName: this.#processDeaths < processDeathsMax ? "tasks" : null,
       told: (message) => this.#hear(message),

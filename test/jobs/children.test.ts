@@ -100,3 +100,12 @@ test("a task that has made room for a shared process shares, though that is gone
   common.grow(501);
   expect(children.get("a0", "ann")).toBe(children.get("ann", "ann"));
 });
+
+test("a task that leaves before it has moved is forgotten", () => {
+  const children = childrenOn(2_000);
+  for (const name of ["a0", "a1", "a2", "a3"]) children.get(name, "ann").grow(100);
+  children.get("b", "bob").grow(150);
+  children.get("tasks", "tasks").grow(500).grow(501);
+  children.forget("a0");
+  expect(children.get("a0", "ann")).not.toBe(children.get("ann", "ann"));
+});
