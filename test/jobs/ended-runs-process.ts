@@ -40,7 +40,8 @@ process.send = (told: FromProcess): boolean => {
       else pass(Number(step));
     }
   } else if (type === "ended" || type === "stuck") {
-    console.log(JSON.stringify({ type, open: openFiles() }));
+    const { trace } = ("run" in told ? told.message : told) as { trace: string };
+    console.log(JSON.stringify({ type, trace, open: openFiles() }));
     rmSync(stateFolder, { recursive: true });
     process.kill(process.pid, "SIGKILL");
   }

@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { stopMs } from "../../src/jobs/messages.ts";
 
@@ -38,13 +38,30 @@ test("on Deno a task that was silent for a while and does not stop in time is en
   expect(await endingOf("Deno", [deaf, "2", "stop", "3"])).toMatchObject({ type: "ended" });
 }, 30_000);
 
-test.each(["Bun", "Deno"] as const)(
-  "on %s a task that has ended keeps no file of its state open",
-  async (runtime) => {
-    const app = `const shop = globalThis[Symbol.for("rivulet.modules")]["rivulet/streams"].app("a");
-      shop.stream("t").to("u");
-      await shop.run({ shards: 1 });`;
-    expect(await endingOf(runtime, [app])).toEqual({ type: "ended", open: [] });
-  },
-  30_000,
-);
+/** An app that runs `code` when its state is open, before it hears that it owns no shard. */
+const appWith = (code: string): string => `import { parentPort } from "node:worker_threads";
+  const post = parentPort.postMessage.bind(parentPort);
+  parentPort.postMessage = (message) => {
+    if (message.type !== "owns") return post(message);
+    queueMicrotask(() => { ${code} });
+    setImmediate(() => setImmediate(post, message));
+  };
+  const shop = globalThis[Symbol.for("rivulet.modules")]["rivulet/streams"].app("a");
+  shop.stream("t").to("u");
+  await shop.run({ shards: 1 });`;
+
+describe.each(["Bun", "Deno"] as const)("on %s no file of a task's state stays open", (runtime) => {
+  test.each([
+    ["it has ended", "", "by itself"],
+    ["an uncaught error", "throw new Error('boom')", "boom"],
+    ["an unhandled rejection", "Promise.reject(new Error('boom'))", "boom"],
+    ["an error that it handles", "process.on('uncaughtException', () => {}); throw 1", "by itself"],
+  ])(
+    "after %s",
+    async (_, code, words) => {
+      const trace = expect.stringContaining(words);
+      expect(await endingOf(runtime, [appWith(code)])).toEqual({ type: "ended", trace, open: [] });
+    },
+    30_000,
+  );
+});

@@ -1,6 +1,7 @@
 // The job of a deployed app: a task a shard, in a Worker of the node where src/jobs has placed it.
 
 import { join } from "node:path";
+import process from "node:process";
 import { Fault } from "../../errors.ts";
 import type { Task } from "../../jobs/task.ts";
 import { loadApp, type AppConfig } from "./deployed.ts";
@@ -8,7 +9,7 @@ import { checkRunnable } from "./run-options.ts";
 import { runTask } from "./task.ts";
 
 export async function run(task: Task): Promise<void> {
-  const { spec, client, world, stateFolder, signal } = task;
+  const { spec, client, world, stateFolder } = task;
   if (!task.allowDeploy)
     throw new Fault(
       "policy_violation",
@@ -23,6 +24,7 @@ export async function run(task: Task): Promise<void> {
     const detail = `The code was deployed as ${spec.name} with ${spec.tasks} shards, but here it runs ${app.name} with ${shards}`;
     throw new Fault("invalid_request", detail);
   }
+  const uncaught = uncaughtSignal();
   await runTask({
     ...settings,
     app: app.name,
@@ -31,11 +33,27 @@ export async function run(task: Task): Promise<void> {
     client,
     world,
     stateFolder,
-    signal,
+    signal: AbortSignal.any([task.signal, uncaught]),
     owns: () => task.owns(),
-    mayGoOn: () => task.mayGoOn(),
+    mayGoOn: async () => (await task.mayGoOn()) && !uncaught.aborted,
     log: (level, message) => task.log(level, message),
     warn: (name, message) => task.warn(name, message),
     report: (report) => task.report({ ...report, revision: spec.revision }),
+  });
+  uncaught.throwIfAborted();
+}
+
+/** Aborts with an error that the app's code has not caught. That would end the Worker at once, and leave the state's file open. */
+function uncaughtSignal(): AbortSignal {
+  const uncaught = new AbortController();
+  unlessHandled("uncaughtException", (error) => uncaught.abort(error));
+  // In a Worker, Bun does not do so by itself.
+  unlessHandled("unhandledRejection", (error) => process.emit("uncaughtException", error));
+  return uncaught.signal;
+}
+
+function unlessHandled(event: string, act: (error: Error) => void): void {
+  process.on(event, (error: Error) => {
+    if (process.listenerCount(event) === 1) act(error);
   });
 }
