@@ -126,7 +126,8 @@ export class FrameReader {
     const header = yield* this.headerAt(at);
     if (header === null) return null;
     const a = yield* this.at(at, header.headsBytes);
-    return { ...header, heads: readHeads(a, header, this.#log) };
+    const heads = readHeads(a, header, this.#log);
+    return heads && { ...header, heads };
   }
 
   /** The heads of the frame that begins here, from either copy. */

@@ -14,7 +14,6 @@
 // Promise: what is read equals what was written, or is told apart from it. Left to others: where frames lie and which of
 // them count (wal-scan.ts), what rows mean (control-rows.ts, replica-log.ts).
 
-import { assert } from "../assert.ts";
 import { crc32c } from "../bytes/crc32c.ts";
 import { grown } from "../bytes/grown.ts";
 import { VarintReader, writeVarlong } from "../bytes/varint.ts";
@@ -82,7 +81,8 @@ export const headerBytes = 64;
 /** The lowest byte is the format's level. */
 const magic = 0x4c56_5201;
 /** Eleven varints, without meta. */
-const [headBytesMin, headBytesMax] = [11, 88];
+export const headBytesMin = 11;
+const headBytesMax = 88;
 const ownSums = -1;
 
 /** Heads grow here before they are cut to length. */
@@ -200,8 +200,8 @@ const canBe = ({ number, position, headsBytes, bodyBytes, rows }: FrameHeader): 
 export const isWhole = (a: Uint8Array, { headsBytes, headsSum }: FrameHeader): boolean =>
   a.length >= headsBytes && crc32c(a.subarray(headerBytes, headsBytes)) === headsSum;
 
-/** The heads of a whole A; given `log`, its own alone. Metas are copied. */
-export function readHeads(a: Uint8Array, header: FrameHeader, log?: number): RowHead[] {
+/** The heads of a whole A; given `log`, its own alone. Metas are copied. null: they cannot be read, though their sum holds. */
+export function readHeads(a: Uint8Array, header: FrameHeader, log?: number): RowHead[] | null {
   const { headsBytes, rows } = header;
   const reader = new VarintReader(a, headerBytes, headsBytes);
   const heads: RowHead[] = [];
@@ -212,8 +212,7 @@ export function readHeads(a: Uint8Array, header: FrameHeader, log?: number): Row
     batchPosition += head?.batchBytes ?? skipHead(reader);
     if (head !== null) heads.push(head);
   }
-  assert(!reader.failed, () => `Cannot read ${rows} heads: they end at ${headsBytes}`);
-  return heads;
+  return reader.failed ? null : heads;
 }
 
 /** As readHead(), and makes no object: the bytes of its batch. */

@@ -13,13 +13,14 @@ import { Fault } from "../errors.ts";
 import { isThere } from "../file-presence.ts";
 import { shareFolder, type LockOwner } from "./folder-lock.ts";
 import { firstWholeIndex, type Damage } from "./journal.ts";
+import { limits } from "../limits.ts";
 import { logIndex, offset, localReplicaId } from "../quantities.ts";
 import { seedOf } from "./block.ts";
 import { holesAmong } from "./catalogue.ts";
 import { segmentsName, type FoundFile } from "./disk.ts";
 import { followCheckpoint } from "./checkpoint.ts";
 import { entryKindOf, rowKinds, unpackIdentity } from "./control-rows.ts";
-import type { RowHead } from "./frame.ts";
+import { headBytesMin, type RowHead } from "./frame.ts";
 import { lockFile } from "./lock-file.ts";
 import { LogTable, nowhere as unplaced } from "./log-table.ts";
 import { lastSealed } from "./seal-mark.ts";
@@ -71,6 +72,9 @@ export function verifyFolder(
 }
 
 const noRecords = { index: null, baseOffset: null, offsetCount: 0 } as const;
+/** Entries and parts that a checkpoint may tell of beyond what the flat files have room for: what is lost, or lies in segments by now.
+ *  Sealing is two full files behind at most (compactor.ts). */
+const elsewhereMax = 10 * limits.fileRowsMax;
 
 class Verification {
   readonly #dir: string;
@@ -88,6 +92,7 @@ class Verification {
   /** Segments that cannot be read, with the reason. */
   readonly #unreadable = new Map<string, string>();
   #entries = 0;
+  #unseenMax = elsewhereMax;
 
   constructor(dir: string, onProgress: (progress: VerifyProgress) => void) {
     this.#dir = dir;
@@ -148,6 +153,7 @@ class Verification {
 
   #verifyFlat(files: readonly FoundFile[], done: (file: FoundFile) => void): void {
     const used = files.filter(({ bytes }) => bytes > 0);
+    for (const { bytes } of used) this.#unseenMax += bytes / (2 * headBytesMin);
     const open = (name: string) => openFlatFile(join(this.#dir, name));
     const names = used.map(({ name }) => name);
     for (const [i, { name, endNumber }] of fullFilesOf(names, open).entries()) {
@@ -165,7 +171,19 @@ class Verification {
       return this.#fileDamage(file, `no flush can be read in bytes ${item.position}-${item.end}`);
     if (item.copies === 1)
       this.#harmless.push(`${file}: one copy of the heads at ${item.position} is bad`);
-    for (const head of item.heads) {
+    try {
+      this.#followHeads(item.heads);
+    } catch (thrown) {
+      // Whatever it is: no file is read here.
+      this.#table = null;
+      const detail = `the flush at byte ${item.position} has whole sums, but makes no sense: ${(thrown as Error).message}`;
+      this.#fileDamage(file, detail);
+    }
+    for (const { head, detail } of item.damaged) this.#damage.push(this.#place(file, head, detail));
+  }
+
+  #followHeads(heads: readonly RowHead[]): void {
+    for (const head of heads) {
       if (head.kind === rowKinds.log) this.#logIds.set(head.log, unpackIdentity(head).logId);
       if (head.kind === rowKinds.checkpoint) this.#learn(head);
       else this.#table?.follow(head.log, head, unplaced);
@@ -173,12 +191,12 @@ class Verification {
         this.#parts.add(`${head.log}/${head.index}/${head.baseOffset}`);
       if (entryKindOf(head.kind) !== null) this.#entries++;
     }
-    for (const { head, detail } of item.damaged) this.#damage.push(this.#place(file, head, detail));
   }
 
   #learn(checkpoint: RowHead): void {
     if (checkpoint.index === 0) this.#table = null;
     const table = (this.#table ??= new LogTable());
+    table.unseenLeft = Math.min(table.unseenLeft, this.#unseenMax);
     followCheckpoint(table, checkpoint);
     for (const { replica, logId } of table.logs.values()) this.#logIds.set(replica, logId);
   }

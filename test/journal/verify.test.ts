@@ -1,11 +1,17 @@
 import { expect, test } from "bun:test";
-import { mkdtempDisposableSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { pack } from "msgpackr/pack";
+import { mkdirSync, mkdtempDisposableSync, readdirSync, readFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { crc32c } from "../../src/bytes/crc32c.ts";
+import { controlRow } from "../../src/journal/control-rows.ts";
+import { headerBytes, type LogRow } from "../../src/journal/frame.ts";
 import { openSqlite } from "../../src/journal/sqlite.ts";
 import { verifyFolder } from "../../src/journal/verify.ts";
 import { logIndex } from "../../src/quantities.ts";
 import { runArgs } from "../cli/memory-terminal.ts";
+import { entriesFrom, flatFile, rowsOf } from "./flat-file.ts";
 import { FolderJournal } from "./folder-journal.ts";
 
 test("verify names the saved state that a damaged or lost segment held", async () => {
@@ -68,3 +74,69 @@ test("verify reads the copy of a state: a bad one is damage where the state is l
   flipIn(flat);
   expect(verifyFolder(data.path)).toMatchObject({ damage: [{ file: flat }, { file: copy }] });
 }, 60_000);
+
+function verifyFlat(bytes: Uint8Array) {
+  using data = mkdtempDisposableSync(join(tmpdir(), "rivulet-verify-"));
+  mkdirSync(join(data.path, "journal"));
+  writeFileSync(join(data.path, "journal", "wal-0000000001"), bytes);
+  writeFileSync(join(data.path, "journal", "wal-0000000002"), "");
+  return verifyFolder(data.path);
+}
+
+/** Of log 1. */
+function checkpointOf({ lastIndex = 0, parts = 0 } = {}): LogRow {
+  const [identity, hardState, start, sealed] = [
+    [1, "a/0", 1],
+    [1, 1, 0],
+    [1, 0, 0],
+    [0, 0, 0],
+  ];
+  const [last, partial] = [
+    [lastIndex, 0, 0, 0],
+    [1, parts],
+  ];
+  return rowOf("checkpoint", [
+    identity,
+    hardState,
+    start,
+    last,
+    sealed,
+    null,
+    [],
+    null,
+    partial,
+    [],
+  ]);
+}
+
+function rowOf(kind: "checkpoint" | "lostTail" | "log", meta: unknown): LogRow {
+  return { log: 1, row: controlRow(kind, { meta: pack(meta) }) };
+}
+
+test("the checkpoint that the next tests change is whole", () => {
+  const whole = flatFile([[checkpointOf()], rowsOf(1, entriesFrom(1, 2))]);
+  expect(verifyFlat(whole)).toMatchObject({ damage: [], entries: 2 });
+});
+
+const namesFlatFile = { damage: [{ file: "wal-0000000001" }] };
+
+test.each([
+  ["a checkpoint with too many entries", [checkpointOf({ lastIndex: 3e6 })]],
+  ["a checkpoint with too many parts", [checkpointOf({ parts: 3e6 })]],
+  ["a checkpoint without logs' fields", [rowOf("checkpoint", [1])]],
+  ["too long a lost tail", [checkpointOf(), rowOf("lostTail", [3e6, "lost"])]],
+  ["a log without a name", [checkpointOf(), rowOf("log", [])]],
+  ["an entry that does not continue its log", [checkpointOf(), ...rowsOf(1, entriesFrom(5, 5))]],
+])("verify names the file with %s, though its sums hold", (_, rows) => {
+  expect(verifyFlat(flatFile([rows]))).toMatchObject(namesFlatFile);
+});
+
+test("verify names the file with heads that cannot be read, though their sums hold", () => {
+  const bytes = Buffer.from(flatFile([[checkpointOf()], rowsOf(1, entriesFrom(1, 1))]));
+  const headsBytes = bytes.readUInt32LE(32);
+  for (const a of [bytes.subarray(0, headsBytes), bytes.subarray(headsBytes, 2 * headsBytes)]) {
+    a.writeUInt32LE(crc32c(a.subarray(headerBytes).fill(0xff)) >>> 0, 48);
+    a.writeUInt32LE(crc32c(a.subarray(8, headerBytes)) >>> 0, 4);
+  }
+  expect(verifyFlat(bytes)).toMatchObject(namesFlatFile);
+});
