@@ -154,7 +154,8 @@ export class Stats implements StatsVerbs {
           bounds: logs.bounds(logId),
           bytes: logs.bytes(logId),
         };
-        const isOffline = !told.has(logId) && !this.#knowsEnd(logId);
+        // Looked at again behind a wait: a replica that has left meanwhile would count as empty.
+        const isOffline = away.length > 0 && !told.has(logId) && !this.#knowsEnd(logId);
         return { start: bounds.logStartOffset, end: bounds.highWatermark, bytes, isOffline };
       });
       return {
