@@ -203,7 +203,11 @@ export class CommittedReader {
     // A state that was sent ahead of a loss batch has not met its doubts.
     const doubts = new AbortedTransactions(found.filter(({ isInDoubt }) => isInDoubt));
     const read = this.#beforeDoubt(await this.#parts.reader.fetch(from, end), doubts);
-    return read.ok ? listing(read, new AbortedTransactions(found)) : read;
+    if (!read.ok) return read;
+    if (read.batches.length > 0) return listing(read, new AbortedTransactions(found));
+    // Compaction has left none of them. An empty answer would say that nothing follows.
+    read.release();
+    return await this.fetch(from);
   }
 
   /** A recovery may use offsets again, and a settlement may overrule a marker that was lost since. */

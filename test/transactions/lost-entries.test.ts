@@ -349,3 +349,19 @@ test.each(["a recovery", "a settlement", "a settlement behind an expired one"])(
     expect(await read()).toEqual(["a"]);
   },
 );
+
+test("a read goes on behind a page that compaction has removed during the search for its markers", async () => {
+  let log = [dataAt(0, "replaced"), dataAt(1, "stays"), markerAt(2, "commit")];
+  const state = stateOf(log);
+  state.aborted.mayLackBefore(3);
+  const [logStart, role] = [{ offset: 0 }, { term: 1 }];
+  const replica = { appliedIndex: 3, commitIndex: 3, highWatermark: 3, logStart, role };
+  const fetch = (from: { offset: number }, end = 3) => {
+    if (from.offset === 2) log = log.filter(({ baseOffset }) => baseOffset > 0);
+    const left = log.filter(({ baseOffset }) => baseOffset >= from.offset && baseOffset < end);
+    return { ok: true, batches: batchesOf(left.slice(0, 1)), release() {} };
+  };
+  const parts = { replica, state, reader: { fetch } } as unknown as CommittedReaderParts;
+  const read = await new CommittedReader(parts).fetch({ offset: 0, maxBytes: 1 });
+  expect(valuesOf(visibleBatches(granted(read)))).toEqual(["stays"]);
+});
