@@ -71,12 +71,12 @@ export class BackwardReader {
     return decoded?.size ? Math.min(...decoded.keys()) : this.windowStart;
   }
 
-  /** Takes what a fetch from windowStart brought; the bytes are borrowed. */
+  /** Takes what a fetch from windowStart brought, one batch at least; the bytes are borrowed. */
   read(fetched: DecodedPartition, { as, filter }: Pick<PageRoom, "as" | "filter">): void {
     const { batches } = fetched;
     const start = this.startIn(fetched);
-    const reached = batches.length === 0 ? this.#end : nextOffsetAt(batches.at(-1)!, 0);
-    const span = batches.length === 0 ? 0 : reached - baseOffsetAt(batches[0], 0);
+    const reached = nextOffsetAt(batches.at(-1)!, 0);
+    const span = reached - baseOffsetAt(batches[0], 0);
     const rest = this.#end - reached;
     if (rest > 0) {
       this.#width = Math.min(rest, Math.max(span, Math.ceil(rest / 2)));

@@ -162,8 +162,10 @@ async function readWindow(
     { view: request.view, position, fetchBytes },
     async (fetched) => {
       call.charge("consumer_byte_rate", storedBytes([fetched]));
-      // What it cannot give yet would be taken for a hole, and passed over.
-      if (readEnd(fetched, call.isolation) < reader.position) return behind;
+      // What it cannot give yet would be taken for a hole, and passed over. The bounds may be later than the batches,
+      // and behind each hole lies a batch.
+      const isShort = readEnd(fetched, call.isolation) < reader.position;
+      if (isShort || fetched.batches.length === 0) return behind;
       const { address } = call.context.request;
       const range = { topic: request.view.name, offset: position.offset, end: reader.position };
       const parts = request.decode

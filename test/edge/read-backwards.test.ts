@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import * as fc from "fast-check";
 import { BackwardReader } from "../../edge/server/backward-reader.ts";
 import type { Broker, FetchedPartition } from "../../src/broker/broker.ts";
+import { granted } from "../../src/errors.ts";
 import { batchBytes, buildBatch } from "../../src/records/batch-builder.ts";
 import { openDoor, overriding, type DoorUnderTest, type Json } from "./harness.ts";
 
@@ -101,7 +102,10 @@ test("holes of any width between offsets are crossed in few fetches", () => {
       const found: number[] = [];
       for (let fetches = 0; reader.hasMore; fetches += 1) {
         expect(fetches).toBeLessThan(200 * widths.length);
-        const next = offsets.filter((one) => one >= reader.windowStart).slice(0, batchesMax);
+        // Compaction keeps the last batch, which may lie behind the end of this read.
+        const next = [...offsets, end]
+          .filter((one) => one >= reader.windowStart)
+          .slice(0, batchesMax);
         const fetched = { ...bounds, ok: true, leaderEpoch: 1, batches: next.map(batchAt) };
         reader.read(fetched as unknown as FetchedPartition, { as: "auto", filter: null });
         for (; reader.newest !== undefined; reader.take()) found.push(reader.newest.offset);
@@ -228,4 +232,23 @@ test("a time whose first record is written during the search leaves nothing out"
   const rest = await read(`cursor=${String(page["endCursor"])}`);
   await door.close();
   expect([...numbersOf(page).toReversed(), ...numbersOf(rest)]).toEqual([0, 1, 2]);
+});
+
+test("a fetch that brings nothing beside later bounds is not taken for a hole", async () => {
+  const door = await openDoor({}, (broker) =>
+    overriding(broker, {
+      records: {
+        async fetch(request) {
+          const fetched = granted(await broker.records.fetch(request));
+          const partitions = fetched.partitions.map((one) => ({ ...one, batches: [] }));
+          return { ...fetched, partitions };
+        },
+      },
+    }),
+  );
+  await door.ask("PUT /v1/topics/t", { partitions: 1 });
+  await door.ask("POST /v1/topics/t/records", { records: letters });
+  const { json } = await door.ask("GET /v1/topics/t/records?before=latest");
+  await door.close();
+  expect(json).toMatchObject({ code: "not_leader_or_follower" });
 });
