@@ -6,6 +6,7 @@
 // lease sends no more. A failing target keeps its lane, and so gets no new records; one that answers 207 works, and gives it up.
 
 import type { Settlement } from "../broker/shares.ts";
+import type { RateName } from "../security/quota-table.ts";
 import type { Semaphore } from "../semaphore.ts";
 import { pause, type Timer, type World } from "../world.ts";
 import type { Settings } from "./subscription.ts";
@@ -31,6 +32,8 @@ export interface DeliveryParts {
   isCurrent(): Promise<boolean>;
   /** null: nothing may be sent any more. */
   send(records: readonly Pending[], attempt: number): Promise<Outcome | null>;
+  /** Charges them to the owner's quota, and waits out its debt or until the signal. False: there was no debt. */
+  pay(rate: RateName, records: readonly Pending[], signal: AbortSignal): Promise<boolean>;
   /** False: one of the leases is over. */
   settle(settlements: readonly Settlement[]): Promise<boolean>;
   decided(verdict: Verdict<Pending>): void;
@@ -67,7 +70,7 @@ export class Delivery {
 
   /** Takes a lane at once. `before`: what must be over before anything is sent. Never rejects. */
   async run(before: readonly Promise<void>[]): Promise<void> {
-    const { world, lanes } = this.#parts;
+    const { world, settings, lanes } = this.#parts;
     // They may need a lane to end.
     if (before.length > 0) await Promise.all(before);
     await lanes.take();
@@ -84,11 +87,14 @@ export class Delivery {
       if (outcome.attempt.status === null && this.#over.signal.aborted) break;
       if (outcome.attempt.status === 413 && sent.length > 1) {
         this.#recordsMax = Math.ceil(sent.length / 2);
+        await this.#pay("consumer_byte_rate", sent);
         attempt = 0;
         continue;
       }
       const works = outcome.attempt.status === 207;
-      const { again } = await this.#decide(sent, outcome);
+      const { again, givenUp } = await this.#decide(sent, outcome);
+      if (settings.deadLetterTopic !== null) await this.#pay("producer_byte_rate", givenUp);
+      await this.#pay("consumer_byte_rate", again);
       if (again.length === 0) {
         attempt = 0;
         continue;
@@ -116,6 +122,12 @@ export class Delivery {
 
   async #catchUp(): Promise<void> {
     if (this.#goesOn && !(await this.#parts.isCurrent())) this.stop();
+  }
+
+  /** For what is sent once more, or written as dead letters: a target that fails on purpose could cause both without end. */
+  async #pay(rate: RateName, records: readonly Pending[]): Promise<void> {
+    if (records.length > 0 && (await this.#parts.pay(rate, records, this.#over.signal)))
+      await this.#catchUp();
   }
 
   /** `sent`: the first of its records. */

@@ -17,6 +17,7 @@ import { placeOf } from "../cluster/initial-members.ts";
 import { granted } from "../errors.ts";
 import { waitOutDebt } from "../security/debt.ts";
 import { callerFor } from "../security/owners.ts";
+import type { RateName } from "../security/quota-table.ts";
 import type { Security } from "../security/security.ts";
 import { Semaphore } from "../semaphore.ts";
 import { nextTurn, pause, unlessAborted } from "../world.ts";
@@ -145,6 +146,7 @@ export class Driver {
       quietMs: () => Math.ceil(this.#quietUntil - world.monotonic()),
       isCurrent: () => this.#isCurrent(),
       send: (records, attempt) => this.#send(() => target.deliver(records, attempt)),
+      pay: (rate, records, signal) => this.#pay(rate, charsOf({ records }), signal),
       settle: (settlements) => this.#settle(settlements),
       decided: (verdict) => this.#history.count(verdict, world.now()),
     };
@@ -164,13 +166,21 @@ export class Driver {
   }
 
   async #room(): Promise<void> {
-    const { world, security, load } = this.#parts;
+    const { load } = this.#parts;
     const heldMax = this.subscription.settings.concurrency + restingMax;
     while (this.#deliveries.size >= (load.isCrowded ? 1 : heldMax))
       await new Promise<void>((resolve) => (this.#onEnded = resolve));
     await this.#lanes.run(() => Promise.resolve());
-    const debtMs = () => security.quotas.charge(this.#owner, "consumer_byte_rate", 0);
-    for await (const _ of waitOutDebt(world, debtMs, this.#stop.signal));
+    await this.#pay("consumer_byte_rate", 0, this.#stop.signal);
+  }
+
+  /** As DeliveryParts.pay(). */
+  async #pay(rate: RateName, bytes: number, signal: AbortSignal): Promise<boolean> {
+    const { world, security } = this.#parts;
+    if (security.quotas.charge(this.#owner, rate, bytes) === 0) return false;
+    const debtMs = () => security.quotas.charge(this.#owner, rate, 0);
+    for await (const _ of waitOutDebt(world, debtMs, signal));
+    return true;
   }
 
   get #leaseMs(): number {
@@ -350,5 +360,5 @@ export class Driver {
 /** One record always comes, however few bytes a lease asks for. */
 class NoRoom extends Error {}
 
-const charsOf = ({ records }: Delivery): number =>
+const charsOf = ({ records }: Pick<Delivery, "records">): number =>
   records.reduce((sum, { text }) => sum + text.length, 0);

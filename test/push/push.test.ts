@@ -131,6 +131,7 @@ test("a request that the node's own stop cuts off is not the last attempt", asyn
       delivery.stop();
       return Promise.resolve({ attempt: { status: null } } as Outcome);
     },
+    pay: () => Promise.resolve(false),
     settle: (all) => Promise.resolve(settled.push(...all.map(({ type }) => type)) > 0),
     decided: () => undefined,
   });

@@ -79,6 +79,31 @@ test("deliveries that wait for the owner's quota go on when it is removed", asyn
   await until(() => one.values().includes("after"), "the record");
 });
 
+test.each([
+  ["retries", "consumer_byte_rate", 2, { retry: { minMs: 1, maxMs: 1 } }],
+  ["letters", "producer_byte_rate", 1, { retry: { attempts: 1 }, deadLetterTopic: "letters.dead" }],
+] as const)("%s wait for the owner's %s", async (name, rate, paid, settings) => {
+  await using receiver = startReceiver(() => new Response(null, { status: 500 }));
+  await node.allow(name, "all", "topic", `${name}*`);
+  await node.allow(name, "read", "group", name);
+  const [path, value] = [`/v1/subscriptions/${name}`, "x".repeat(10_000)];
+  const setRate = (to: number | null) =>
+    ask(admin, "PATCH /v1/quotas", { user: name, rates: { [rate]: to } });
+  await write(name, value);
+  await setRate(1);
+  const body = { group: name, topics: [name], url: receiver.url, concurrency: 1, ...settings };
+  await ask({ url: node.url, key: await node.keyOf(name) }, `PUT ${path}`, body);
+  const owner = { principal: `User:${name}`, clientId: "" };
+  const debt = () => node.security.quotas.charge(owner, rate, 0) / 1_000;
+  await until(() => debt() > paid * value.length, "the charge");
+  await write(name, value);
+  await ask(admin, `GET ${path}`);
+  expect(receiver.received).toHaveLength(1);
+  await setRate(null);
+  await until(() => receiver.received.length > 1, "the next request");
+  await ask(admin, `DELETE ${path}`);
+});
+
 test("nobody subscribes beyond their rights, or touches another's subscription", async () => {
   await using one = await subscriber("ann");
   await using other = await subscriber("bob");
