@@ -229,13 +229,17 @@ export class Subscriptions {
     const isShutOut =
       former.principal === anonymous.principal &&
       !security.allows(former, "read", { type: "group", name: before.id });
-    const isFree =
-      isShutOut ||
-      ownerOf(owner) === ownerOf(before.owner) ||
-      security.ended(former)?.code === "authentication_failed";
-    const after = { ...before, owner, rootUrl };
+    const hasEnded = isShutOut || this.#hasOwnerEnded(before);
+    const isFree = hasEnded || ownerOf(owner) === ownerOf(before.owner);
+    // Else the token of its wake would work again, with the new owner's rights.
+    const after = { ...(hasEnded ? idle(before) : before), owner, rootUrl };
     const isSame = JSON.stringify(after) === JSON.stringify(before);
     return isFree && !isSame ? [rows.subscription(before.id, after)] : [];
+  }
+
+  #hasOwnerEnded({ owner }: Subscription): boolean {
+    const { security } = this.#parts;
+    return security.ended(callerFor(security, owner))?.code === "authentication_failed";
   }
 
   #links(subscription: Subscription, paths: readonly string[]): Link[] {
@@ -283,7 +287,9 @@ export class Subscriptions {
       signed === subscription.generation &&
       generation === subscription.generation &&
       wakeId === wakeIdOf(subscription) &&
-      wakeAt(subscription, this.#parts.world.now()) !== null;
+      wakeAt(subscription, this.#parts.world.now()) !== null &&
+      // A worker can renew its lease for ever.
+      !this.#hasOwnerEnded(subscription);
     if (isCurrent) return subscription;
     throw new Rejection("FENCED", `This wake of ${id} is over`);
   }

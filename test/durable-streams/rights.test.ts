@@ -90,6 +90,31 @@ test("a subscription ends with its key, and is worked only by who may read its s
   expect(await shown.json()).toMatchObject({ webhook: { url: "https://hooks.test" } });
 });
 
+test("a wake's token ends with the subscription's key, and a new key does not bring it back", async () => {
+  await using node = await startSecureNode();
+  await node.allow("shop", "all", "topic", "*");
+  await node.allow("shop", "read", "group", "work");
+  const stolen = granted(await addApiKey(node.security, theNode, { principal: "User:shop" }));
+  const [thief, owner] = [as(stolen.key), as(await node.keyOf("shop"))];
+  const [path, body] = [
+    "__ds/subscriptions/work",
+    { type: "pull-wake", wake_stream: "wakes", pattern: "notes" },
+  ];
+  const claim = (who: object) => ask(node, `POST ${path}/claim`, { ...who, body: { worker: "w" } });
+  await ask(node, `PUT ${path}`, { ...thief, body });
+  await ask(node, "PUT notes", { ...owner, body: "work" });
+  const { token, ...wake } = (await (await claim(thief)).json()) as { token: string };
+  const renew = () => statusOf(node, `POST ${path}/ack`, { ...as(token), body: wake });
+  // While its key stands, a change of keys disturbs no worker.
+  for (const who of [owner, thief]) await ask(node, `PUT ${path}`, { ...who, body });
+  expect(await renew()).toBe(200);
+
+  await revokeApiKey(node.security, theNode, stolen.id);
+  const revoked = await renew();
+  await ask(node, `PUT ${path}`, { ...owner, body });
+  expect([revoked, await renew(), (await claim(owner)).status]).toEqual([409, 409, 200]);
+});
+
 test("a stranger's body is not read, and nobody makes a subscription that holds up the others", async () => {
   await using node = await startSecureNode();
   const admin = as(node.admin);
