@@ -133,10 +133,13 @@ export class Driver {
   /** Until it is stopped, or something is in the way. */
   async #drive(): Promise<void> {
     const { world, showOf } = this.#parts;
+    const { settings } = this.subscription;
+    // Else each PUT would end the wait for its dead letters.
+    if (settings.deadLetterTopic !== null)
+      await this.#pay("producer_byte_rate", 0, this.#stop.signal);
     // Else a node that cannot tell would take records from those that can, again and again.
     await this.#catchUp();
     this.#isBehind = false;
-    const { settings } = this.subscription;
     const [target, show] = [new Target(this.#parts, this.subscription), showOf(settings)];
     const parts: DeliveryParts = {
       world,

@@ -92,11 +92,14 @@ test.each([
   await write(name, value);
   await setRate(1);
   const body = { group: name, topics: [name], url: receiver.url, concurrency: 1, ...settings };
-  await ask({ url: node.url, key: await node.keyOf(name) }, `PUT ${path}`, body);
+  const user = { url: node.url, key: await node.keyOf(name) };
+  await ask(user, `PUT ${path}`, body);
   const owner = { principal: `User:${name}`, clientId: "" };
   const debt = () => node.security.quotas.charge(owner, rate, 0) / 1_000;
   await until(() => debt() > paid * value.length, "the charge");
-  await write(name, value);
+  // Nor does a new driver begin in debt.
+  await ask(user, `PUT ${path}`, { ...body, timeoutMs: 9_000 });
+  for (let writes = 0; writes < 5; writes += 1) await write(name, value);
   await ask(admin, `GET ${path}`);
   expect(receiver.received).toHaveLength(1);
   await setRate(null);
