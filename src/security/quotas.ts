@@ -37,10 +37,19 @@ interface Bucket {
   readonly at: number;
 }
 
+interface Found {
+  readonly rate: number;
+  /** Where its bucket is kept. */
+  readonly buckets: RecencyMap<string, Bucket>;
+  readonly key: string;
+}
+
 export class Quotas {
   readonly #world: Pick<World, "monotonic">;
   readonly #rows: () => ReadonlyMap<string, Quota>;
   readonly #buckets = new RecencyMap<string, Bucket>();
+  /** Those of a default for client ids. Among the others, made-up ids would push a user's debt out. */
+  readonly #ofEachClient = new RecencyMap<string, Bucket>();
   /** All the debt that clients have run into, as time to wait. */
   throttledSeconds = 0;
 
@@ -63,13 +72,13 @@ export class Quotas {
   charge(client: QuotaClient, name: RateName, amount: number): number {
     const found = this.#find(client, name);
     if (found === null) return 0;
-    const { key, rate } = found;
+    const { buckets, key, rate } = found;
     const at = this.#world.monotonic();
-    const before = this.#buckets.get(key);
+    const before = buckets.get(key);
     const saved =
       before === undefined ? Infinity : before.tokens + (rate * (at - before.at)) / 1_000;
     const tokens = Math.min(saved, rate * burstSeconds[name]) - amount;
-    if (amount > 0) this.#keep(key, { tokens, at });
+    if (amount > 0) keep(found, { tokens, at });
     if (tokens < 0) this.throttledSeconds += Math.min(amount, -tokens) / rate;
     return tokens >= 0 ? 0 : Math.min(Math.ceil((-tokens / rate) * 1_000), int32Max);
   }
@@ -87,7 +96,7 @@ export class Quotas {
     return Math.max(ownMs, this.charge(client, "request_percentage", 0));
   }
 
-  #find(client: QuotaClient, name: RateName): { key: string; rate: number } | null {
+  #find(client: QuotaClient, name: RateName): Found | null {
     const rows = this.#rows();
     if (rows.size === 0) return null;
     const own = {
@@ -104,13 +113,14 @@ export class Quotas {
           user: user === null ? own.user : user,
           clientId: clientId === null ? own.clientId : clientId,
         };
-        return { key: `${name} ${entityKey(shared)}`, rate };
+        const buckets = clientId === null ? this.#ofEachClient : this.#buckets;
+        return { buckets, key: `${name} ${entityKey(shared)}`, rate };
       }
     return null;
   }
+}
 
-  #keep(key: string, bucket: Bucket): void {
-    this.#buckets.renew(key, bucket);
-    this.#buckets.keepNewest(bucketsMax);
-  }
+function keep({ buckets, key }: Found, bucket: Bucket): void {
+  buckets.renew(key, bucket);
+  buckets.keepNewest(bucketsMax);
 }

@@ -51,6 +51,17 @@ test("who waits as told gets the rate, and saves up one second of it", () => {
   expect(quotas.charge(client("u", ""), rate, 3_000)).toBe(2_000);
 });
 
+test("no number of client ids makes a user's debt forgotten", () => {
+  const quotas = quotasOf([
+    { user: "u", rates: { [rate]: 10 } },
+    { clientId: null, rates: { request_percentage: 10 } },
+  ]);
+  quotas.charge(client("u", ""), rate, 20);
+  for (let id = 0; id <= 50_000; id += 1)
+    quotas.chargeRequest(client("u", String(id)), { bytes: 0, steps: 0 });
+  expect(quotas.waitMs(client("u", ""), rate)).toBe(1_000);
+});
+
 const node = await startSaslNode();
 afterAll(node.stop);
 const records = "/v1/topics/x/records";
