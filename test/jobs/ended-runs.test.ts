@@ -65,3 +65,12 @@ describe.each(["Bun", "Deno"] as const)("on %s no file of a task's state stays o
     30_000,
   );
 });
+
+test.each(["Bun", "Deno"] as const)(
+  "on %s a handler that an app has set for one error, before it runs, keeps it running",
+  async (runtime) => {
+    const app = `process.once("uncaughtException", () => {}); ${appWith("throw 1")}`;
+    expect(await endingOf(runtime, [app])).toMatchObject({ trace: "It has ended by itself" });
+  },
+  30_000,
+);

@@ -53,7 +53,8 @@ function uncaughtSignal(): AbortSignal {
 }
 
 function unlessHandled(event: string, act: (error: Error) => void): void {
-  process.on(event, (error: Error) => {
+  // First in line: one that was set by once() is no longer counted when it has run.
+  process.prependListener(event, (error: Error) => {
     if (process.listenerCount(event) === 1) act(error);
   });
 }
