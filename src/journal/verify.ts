@@ -73,7 +73,7 @@ export function verifyFolder(
 
 const noRecords = { index: null, baseOffset: null, offsetCount: 0 } as const;
 /** Entries and parts that a checkpoint may tell of beyond what the flat files have room for: what is lost, or lies in segments by now.
- *  Sealing is two full files behind at most (compactor.ts). */
+ *  Sealing is two full files behind at most (compactor.ts), and one more for each start while it fails: a sound folder may pass this. */
 const elsewhereMax = 10 * limits.fileRowsMax;
 
 class Verification {
