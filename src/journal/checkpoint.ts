@@ -40,7 +40,7 @@ export function followCheckpoint(table: LogTable, { baseOffset, meta }: RowFacts
   table.nextLog = Math.max(table.nextLog, baseOffset);
   if (meta === null || meta.length === 0) return;
   unpackMultiple(meta, (packedLog: unknown, start = 0, end = meta.length) => {
-    const log = unpackLog(table, packedLog as PackedLog);
+    const log = unpackLog(packedLog as PackedLog);
     log.packed = meta.subarray(start, end);
     table.logs.set(log.replica, log);
     if (log.sealedAs !== log.replica) table.copied.set(log.sealedAs, log);
@@ -87,7 +87,7 @@ function packLog(log: ReplicaLog): Uint8Array {
 const packState = (state: StoredState | null): PackedState =>
   state === null ? null : [state.index, state.parts.length];
 
-function unpackLog(table: LogTable, packedLog: PackedLog): ReplicaLog {
+function unpackLog(packedLog: PackedLog): ReplicaLog {
   const [[number, logId, incarnation], hard, start, last, sealed, configuration] = packedLog;
   const identity = { logId, incarnation, configuration: bytesOrNull(configuration) };
   const log = new ReplicaLog(localReplicaId(number), identity);
@@ -97,15 +97,14 @@ function unpackLog(table: LogTable, packedLog: PackedLog): ReplicaLog {
   const [sealedIndex, sealedBytes, flatOffset = start[2]] = sealed;
   log.seal(sealedIndex, sealedBytes);
   log.nextOffset = offset(flatOffset);
-  table.countUnseen(log.rows.end, last[0] + 1);
   keepHole(log, { endIndex: last[0] + 1, nextOffset: last[2] });
   log.lastIndex = logIndex(last[0]);
   log.lastTerm = term(last[1]);
   log.lastTime = last[3];
   log.lossesAtEnd = last[4] ?? 0;
   log.epochs = epochsOf(packedLog[6]);
-  log.state = unpackState(table, packedLog[7]);
-  log.partial = unpackState(table, packedLog[8]);
+  log.state = unpackState(packedLog[7]);
+  log.partial = unpackState(packedLog[8]);
   if (packedLog[10] !== undefined) {
     const [sealedAs, ...cleaned] = packedLog[10];
     log.sealedAs = sealedAs;
@@ -115,9 +114,5 @@ function unpackLog(table: LogTable, packedLog: PackedLog): ReplicaLog {
   return log;
 }
 
-function unpackState(table: LogTable, packed: PackedState): StoredState | null {
-  if (packed === null) return null;
-  const [index, length] = packed;
-  table.countUnseen(0, length);
-  return { index, parts: Array.from({ length }, () => null) };
-}
+const unpackState = (packed: PackedState): StoredState | null =>
+  packed && { index: packed[0], parts: Array.from({ length: packed[1] }, () => null) };

@@ -81,8 +81,7 @@ export const headerBytes = 64;
 /** The lowest byte is the format's level. */
 const magic = 0x4c56_5201;
 /** Eleven varints, without meta. */
-export const headBytesMin = 11;
-const headBytesMax = 88;
+const [headBytesMin, headBytesMax] = [11, 88];
 const ownSums = -1;
 
 /** Heads grow here before they are cut to length. */

@@ -11,7 +11,6 @@ import { logIndex, offset, localReplicaId, term } from "../quantities.ts";
 import {
   entryKindOf,
   isMoved,
-  malformed,
   rowKinds,
   unpackCopy,
   unpackDamage,
@@ -48,15 +47,6 @@ export class LogTable {
   readonly reserved = new Set<number>();
   /** Logs whose entries are sealed under the number of a copy, by that number. */
   readonly copied = new Map<number, ReplicaLog>();
-  /** Entries and parts that rows may still tell of by a mere number: each takes memory. */
-  unseenLeft = Infinity;
-
-  /** Before room is made for those from `first` to `end` (exclusive). Throws storage_damaged where they are too many. */
-  countUnseen(first: number, end: number): void {
-    this.unseenLeft -= Math.max(0, end - first);
-    if (!Number.isSafeInteger(end) || !(this.unseenLeft >= 0))
-      throw malformed("a number of entries or parts that the files can hold");
-  }
 
   /** For a reader, whose log may have been dropped while it waited: then it throws unknown_topic_or_partition. */
   living(number: number): ReplicaLog {
@@ -95,7 +85,7 @@ export class LogTable {
       case rowKinds.damage:
         return void log?.noteDamage(unpackDamage(row));
       case rowKinds.lostTail:
-        return log === undefined ? undefined : this.#endWithHole(log, unpackDamage(row));
+        return log === undefined ? undefined : endWithHole(log, unpackDamage(row));
       case rowKinds.mended:
         return log?.noteMended(unpackNumbers(row.meta));
       case rowKinds.cleaned:
@@ -153,15 +143,6 @@ export class LogTable {
     const [number, since] = unpackSinceCut(row);
     const log = this.#changing(number);
     if (log !== undefined) retrace(log, since);
-  }
-
-  #endWithHole(log: ReplicaLog, range: DamagedRange): void {
-    this.countUnseen(log.rows.end, range.lastIndex + 1);
-    log.nextOffset = offset(range.firstOffset);
-    keepHole(log, { endIndex: range.lastIndex + 1, nextOffset: range.nextOffset });
-    log.noteDamage(range);
-    log.lossesAtEnd = 0;
-    log.queued = log.durableEnd();
   }
 
   #copied(log: ReplicaLog, row: RowFacts): void {
@@ -248,6 +229,14 @@ function firstStale(log: ReplicaLog, epochs: SinceCut["epochs"]): EntryStart | u
 function bridge(log: ReplicaLog, row: RowFacts): void {
   if (row.index <= log.lastIndex) log.truncateFrom(row.index, row.baseOffset);
   keepHole(log, { endIndex: row.index, nextOffset: row.baseOffset });
+}
+
+function endWithHole(log: ReplicaLog, range: DamagedRange): void {
+  log.nextOffset = offset(range.firstOffset);
+  keepHole(log, { endIndex: range.lastIndex + 1, nextOffset: range.nextOffset });
+  log.noteDamage(range);
+  log.lossesAtEnd = 0;
+  log.queued = log.durableEnd();
 }
 
 /** Entries up to endIndex (exclusive) are nowhere: nobody gets their indexes and offsets again. */

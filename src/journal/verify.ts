@@ -13,14 +13,13 @@ import { Fault } from "../errors.ts";
 import { isThere } from "../file-presence.ts";
 import { shareFolder, type LockOwner } from "./folder-lock.ts";
 import { firstWholeIndex, type Damage } from "./journal.ts";
-import { limits } from "../limits.ts";
 import { logIndex, offset, localReplicaId } from "../quantities.ts";
 import { seedOf } from "./block.ts";
 import { holesAmong } from "./catalogue.ts";
 import { segmentsName, type FoundFile } from "./disk.ts";
 import { followCheckpoint } from "./checkpoint.ts";
 import { entryKindOf, rowKinds, unpackIdentity } from "./control-rows.ts";
-import { headBytesMin, type RowHead } from "./frame.ts";
+import type { RowHead } from "./frame.ts";
 import { lockFile } from "./lock-file.ts";
 import { LogTable, nowhere as unplaced } from "./log-table.ts";
 import { lastSealed } from "./seal-mark.ts";
@@ -72,9 +71,6 @@ export function verifyFolder(
 }
 
 const noRecords = { index: null, baseOffset: null, offsetCount: 0 } as const;
-/** Entries and parts that a checkpoint may tell of beyond what the flat files have room for: what is lost, or lies in segments by now.
- *  Sealing is two full files behind at most (compactor.ts), and one more for each start while it fails: a sound folder may pass this. */
-const elsewhereMax = 10 * limits.fileRowsMax;
 
 class Verification {
   readonly #dir: string;
@@ -92,7 +88,6 @@ class Verification {
   /** Segments that cannot be read, with the reason. */
   readonly #unreadable = new Map<string, string>();
   #entries = 0;
-  #unseenMax = elsewhereMax;
 
   constructor(dir: string, onProgress: (progress: VerifyProgress) => void) {
     this.#dir = dir;
@@ -153,7 +148,6 @@ class Verification {
 
   #verifyFlat(files: readonly FoundFile[], done: (file: FoundFile) => void): void {
     const used = files.filter(({ bytes }) => bytes > 0);
-    for (const { bytes } of used) this.#unseenMax += bytes / (2 * headBytesMin);
     const open = (name: string) => openFlatFile(join(this.#dir, name));
     const names = used.map(({ name }) => name);
     for (const [i, { name, endNumber }] of fullFilesOf(names, open).entries()) {
@@ -196,7 +190,6 @@ class Verification {
   #learn(checkpoint: RowHead): void {
     if (checkpoint.index === 0) this.#table = null;
     const table = (this.#table ??= new LogTable());
-    table.unseenLeft = Math.min(table.unseenLeft, this.#unseenMax);
     followCheckpoint(table, checkpoint);
     for (const { replica, logId } of table.logs.values()) this.#logIds.set(replica, logId);
   }

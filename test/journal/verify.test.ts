@@ -83,33 +83,19 @@ function verifyFlat(bytes: Uint8Array) {
   return verifyFolder(data.path);
 }
 
-/** Of log 1. */
-function checkpointOf({ lastIndex = 0, parts = 0 } = {}): LogRow {
-  const [identity, hardState, start, sealed] = [
+/** Of an empty log 1: its identity, hard state, start, end and what is sealed. */
+function checkpointOf(): LogRow {
+  const numbers = [
     [1, "a/0", 1],
     [1, 1, 0],
     [1, 0, 0],
+    [0, 0, 0, 0],
     [0, 0, 0],
   ];
-  const [last, partial] = [
-    [lastIndex, 0, 0, 0],
-    [1, parts],
-  ];
-  return rowOf("checkpoint", [
-    identity,
-    hardState,
-    start,
-    last,
-    sealed,
-    null,
-    [],
-    null,
-    partial,
-    [],
-  ]);
+  return rowOf("checkpoint", [...numbers, null, [], null, null, []]);
 }
 
-function rowOf(kind: "checkpoint" | "lostTail" | "log", meta: unknown): LogRow {
+function rowOf(kind: "checkpoint" | "log", meta: unknown): LogRow {
   return { log: 1, row: controlRow(kind, { meta: pack(meta) }) };
 }
 
@@ -121,10 +107,7 @@ test("the checkpoint that the next tests change is whole", () => {
 const namesFlatFile = { damage: [{ file: "wal-0000000001" }] };
 
 test.each([
-  ["a checkpoint with too many entries", [checkpointOf({ lastIndex: 3e6 })]],
-  ["a checkpoint with too many parts", [checkpointOf({ parts: 3e6 })]],
   ["a checkpoint without logs' fields", [rowOf("checkpoint", [1])]],
-  ["too long a lost tail", [checkpointOf(), rowOf("lostTail", [3e6, "lost"])]],
   ["a log without a name", [checkpointOf(), rowOf("log", [])]],
   ["an entry that does not continue its log", [checkpointOf(), ...rowsOf(1, entriesFrom(5, 5))]],
 ])("verify names the file with %s, though its sums hold", (_, rows) => {
