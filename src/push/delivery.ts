@@ -6,7 +6,6 @@
 // lease sends no more. A failing target keeps its lane, and so gets no new records; one that answers 207 works, and gives it up.
 
 import type { Settlement } from "../broker/shares.ts";
-import type { RateName } from "../security/quota-table.ts";
 import type { Semaphore } from "../semaphore.ts";
 import { pause, type Timer, type World } from "../world.ts";
 import type { Settings } from "./subscription.ts";
@@ -17,6 +16,8 @@ export interface Pending extends Tried {
   readonly lease: string;
   /** JSON. */
   readonly text: string;
+  /** Of the whole record, of which the text may show little. */
+  readonly bytes: number;
 }
 
 /** What a delivery needs of its driver. Nothing rejects. */
@@ -33,11 +34,16 @@ export interface DeliveryParts {
   /** null: nothing may be sent any more. */
   send(records: readonly Pending[], attempt: number): Promise<Outcome | null>;
   /** Charges them to the owner's quota, and waits out its debt or until the signal. False: there was no debt. */
-  pay(rate: RateName, records: readonly Pending[], signal: AbortSignal): Promise<boolean>;
+  payRetry(records: readonly Pending[], signal: AbortSignal): Promise<boolean>;
+  /** Waits out the owner's debt for writing, and charges them. False: the wait was ended, or they may be written no more. */
+  payLetters(bytes: number, signal: AbortSignal): Promise<boolean>;
   /** False: one of the leases is over. */
   settle(settlements: readonly Settlement[]): Promise<boolean>;
   decided(verdict: Verdict<Pending>): void;
 }
+
+/** Of a dead letter's own headers without its reason, about (src/broker/shares/dead-letters.ts). */
+const letterHeadersBytes = 200;
 
 export class Delivery {
   readonly #parts: DeliveryParts;
@@ -70,7 +76,7 @@ export class Delivery {
 
   /** Takes a lane at once. `before`: what must be over before anything is sent. Never rejects. */
   async run(before: readonly Promise<void>[]): Promise<void> {
-    const { world, settings, lanes } = this.#parts;
+    const { world, lanes } = this.#parts;
     // They may need a lane to end.
     if (before.length > 0) await Promise.all(before);
     await lanes.take();
@@ -87,18 +93,17 @@ export class Delivery {
       if (outcome.attempt.status === null && this.#over.signal.aborted) break;
       if (outcome.attempt.status === 413 && sent.length > 1) {
         this.#recordsMax = Math.ceil(sent.length / 2);
-        await this.#pay("consumer_byte_rate", sent);
+        await this.#payRetry(sent);
         attempt = 0;
         continue;
       }
       const works = outcome.attempt.status === 207;
-      const { again, givenUp } = await this.#decide(sent, outcome);
-      if (settings.deadLetterTopic !== null) await this.#pay("producer_byte_rate", givenUp);
-      await this.#pay("consumer_byte_rate", again);
+      const { again } = await this.#decide(sent, outcome);
       if (again.length === 0) {
         attempt = 0;
         continue;
       }
+      await this.#payRetry(again);
       if (works) lanes.give();
       await this.#rest(this.#backOffMs());
       if (works) await lanes.take();
@@ -124,15 +129,27 @@ export class Delivery {
     if (this.#goesOn && !(await this.#parts.isCurrent())) this.stop();
   }
 
-  /** For what is sent once more, or written as dead letters: a target that fails on purpose could cause both without end. */
-  async #pay(rate: RateName, records: readonly Pending[]): Promise<void> {
-    if (records.length > 0 && (await this.#parts.pay(rate, records, this.#over.signal)))
+  /** A target that fails on purpose could have records sent again, or written as dead letters, without end. */
+  async #payRetry(records: readonly Pending[]): Promise<void> {
+    if (this.#goesOn && (await this.#parts.payRetry(records, this.#over.signal)))
       await this.#catchUp();
+  }
+
+  /** Before they are written: a wait behind them would end with the delivery, and so with each PUT. False: they must not be. */
+  async #payLetters(givenUp: readonly Pending[], attempt: Attempt): Promise<boolean> {
+    if (givenUp.length === 0 || this.#parts.settings.deadLetterTopic === null) return true;
+    const added = letterHeadersBytes + reasonOf(attempt, givenUp[0].failures).length;
+    const bytes = givenUp.reduce((sum, record) => sum + record.bytes + added, 0);
+    return await this.#parts.payLetters(bytes, this.#over.signal);
   }
 
   /** `sent`: the first of its records. */
   async #decide(sent: readonly Pending[], { attempt, text }: Outcome): Promise<Verdict<Pending>> {
-    const verdict = verdictOf(sent, { status: attempt.status, text }, this.#parts.settings);
+    let verdict = verdictOf(sent, { status: attempt.status, text }, this.#parts.settings);
+    if (!(await this.#payLetters(verdict.givenUp, attempt))) {
+      this.stop();
+      verdict = { ...verdict, givenUp: [], again: [...verdict.givenUp, ...verdict.again] };
+    }
     this.#records = [...verdict.again, ...this.#records.slice(sent.length)];
     this.#parts.decided(verdict);
     await this.#parts.settle([

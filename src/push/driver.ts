@@ -133,13 +133,10 @@ export class Driver {
   /** Until it is stopped, or something is in the way. */
   async #drive(): Promise<void> {
     const { world, showOf } = this.#parts;
-    const { settings } = this.subscription;
-    // Else each PUT would end the wait for its dead letters.
-    if (settings.deadLetterTopic !== null)
-      await this.#pay("producer_byte_rate", 0, this.#stop.signal);
     // Else a node that cannot tell would take records from those that can, again and again.
     await this.#catchUp();
     this.#isBehind = false;
+    const { settings } = this.subscription;
     const [target, show] = [new Target(this.#parts, this.subscription), showOf(settings)];
     const parts: DeliveryParts = {
       world,
@@ -149,7 +146,8 @@ export class Driver {
       quietMs: () => Math.ceil(this.#quietUntil - world.monotonic()),
       isCurrent: () => this.#isCurrent(),
       send: (records, attempt) => this.#send(() => target.deliver(records, attempt)),
-      pay: (rate, records, signal) => this.#pay(rate, charsOf({ records }), signal),
+      payRetry: (records, signal) => this.#pay("consumer_byte_rate", charsOf({ records }), signal),
+      payLetters: (bytes, signal) => this.#payLetters(bytes, signal),
       settle: (settlements) => this.#settle(settlements),
       decided: (verdict) => this.#history.count(verdict, world.now()),
     };
@@ -177,13 +175,29 @@ export class Driver {
     await this.#pay("consumer_byte_rate", 0, this.#stop.signal);
   }
 
-  /** As DeliveryParts.pay(). */
+  /** Charges the owner, and waits out the debt or until the signal. False: there was none. */
   async #pay(rate: RateName, bytes: number, signal: AbortSignal): Promise<boolean> {
     const { world, security } = this.#parts;
     if (security.quotas.charge(this.#owner, rate, bytes) === 0) return false;
     const debtMs = () => security.quotas.charge(this.#owner, rate, 0);
     for await (const _ of waitOutDebt(world, debtMs, signal));
     return true;
+  }
+
+  /** As DeliveryParts.payLetters(). */
+  async #payLetters(bytes: number, signal: AbortSignal): Promise<boolean> {
+    const { security } = this.#parts;
+    const hasWaited = await this.#pay("producer_byte_rate", 0, signal);
+    if (hasWaited && (signal.aborted || !(await this.#isCurrent()) || !this.#mayAct)) return false;
+    security.quotas.charge(this.#owner, "producer_byte_rate", bytes);
+    return true;
+  }
+
+  get #mayAct(): boolean {
+    return (
+      !this.#stop.signal.aborted &&
+      rightsFault(this.#parts.security, this.#owner, this.subscription.settings) === null
+    );
   }
 
   get #leaseMs(): number {
@@ -273,17 +287,18 @@ export class Driver {
     }
     const wanted: Pending[] = [];
     const passed: string[] = [];
-    let bytes = 0;
+    let inTurn = 0;
     for (const record of leased.records) {
-      if (bytes > turnBytes) {
+      if (inTurn > turnBytes) {
         await nextTurn(this.#parts.world);
-        bytes = 0;
+        inTurn = 0;
       }
-      bytes += record.value?.length ?? 0;
+      inTurn += record.value?.length ?? 0;
+      const bytes = bytesOfLeased([record]);
       const { topic, partition, offset, lease } = record;
       const text = show(record);
       if (text === null) passed.push(lease);
-      else wanted.push({ topic, partition, offset, lease, text, failures: 0 });
+      else wanted.push({ topic, partition, offset, lease, text, bytes, failures: 0 });
     }
     if (wanted.length > 0) delivery.add(wanted, leased.leaseMs);
     if (passed.length === 0) return;
@@ -331,12 +346,9 @@ export class Driver {
   }
 
   async #send(request: () => Promise<Outcome>): Promise<Outcome | null> {
-    const { world, security, load, end } = this.#parts;
-    const maySend = (): boolean =>
-      !this.#stop.signal.aborted &&
-      rightsFault(security, this.#owner, this.subscription.settings) === null;
+    const { world, load, end } = this.#parts;
     const outcome = await load.request(this.subscription, async () =>
-      maySend() ? await request() : null,
+      this.#mayAct ? await request() : null,
     );
     if (outcome === null) return null;
     this.#history.add(outcome.attempt);

@@ -131,11 +131,13 @@ test("a request that the node's own stop cuts off is not the last attempt", asyn
       delivery.stop();
       return Promise.resolve({ attempt: { status: null } } as Outcome);
     },
-    pay: () => Promise.resolve(false),
+    payRetry: () => Promise.resolve(false),
+    payLetters: () => Promise.resolve(true),
     settle: (all) => Promise.resolve(settled.push(...all.map(({ type }) => type)) > 0),
     decided: () => undefined,
   });
-  delivery.add([{ topic: "t", partition: 0, offset: 0, lease: "l", text: "", failures: 0 }], 6_000);
+  const place = { topic: "t", partition: 0, offset: 0 };
+  delivery.add([{ ...place, lease: "l", text: "", bytes: 0, failures: 0 }], 6_000);
   await delivery.run([]);
   expect(settled).toEqual(["return"]);
 });

@@ -7,10 +7,11 @@ import type { Subscription } from "../../src/push/subscription.ts";
 import { addAcls } from "../../src/security/acls.ts";
 import { addApiKey, revokeApiKey } from "../../src/security/api-keys.ts";
 import { theNode } from "../../src/security/principals.ts";
+import type { RateName } from "../../src/security/quota-table.ts";
 import { aclOf, startSecureNode } from "../security/secure-node.ts";
 import { startShop } from "../security/shop.ts";
 import { until } from "../world/real-time.ts";
-import { ask, startReceiver } from "./receiver.ts";
+import { ask, startReceiver, status as answer } from "./receiver.ts";
 
 setDefaultTimeout(60_000);
 const secrets = mkdtempSync(join(tmpdir(), "rivulet-push-"));
@@ -79,32 +80,94 @@ test("deliveries that wait for the owner's quota go on when it is removed", asyn
   await until(() => one.values().includes("after"), "the record");
 });
 
-test.each([
-  ["retries", "consumer_byte_rate", 2, { retry: { minMs: 1, maxMs: 1 } }],
-  ["letters", "producer_byte_rate", 1, { retry: { attempts: 1 }, deadLetterTopic: "letters.dead" }],
-] as const)("%s wait for the owner's %s", async (name, rate, paid, settings) => {
-  await using receiver = startReceiver(() => new Response(null, { status: 500 }));
+/** A user with a topic of that name and one byte a second of the rate, whose target fails until it is given another answer. */
+async function debtor(name: string, rate: RateName, settings: object) {
+  const receiver = startReceiver(() => answer(500));
   await node.allow(name, "all", "topic", `${name}*`);
   await node.allow(name, "read", "group", name);
-  const [path, value] = [`/v1/subscriptions/${name}`, "x".repeat(10_000)];
   const setRate = (to: number | null) =>
     ask(admin, "PATCH /v1/quotas", { user: name, rates: { [rate]: to } });
-  await write(name, value);
   await setRate(1);
+  const [user, path] = [
+    { url: node.url, key: await node.keyOf(name) },
+    `/v1/subscriptions/${name}`,
+  ];
   const body = { group: name, topics: [name], url: receiver.url, concurrency: 1, ...settings };
-  const user = { url: node.url, key: await node.keyOf(name) };
-  await ask(user, `PUT ${path}`, body);
   const owner = { principal: `User:${name}`, clientId: "" };
-  const debt = () => node.security.quotas.charge(owner, rate, 0) / 1_000;
-  await until(() => debt() > paid * value.length, "the charge");
+  return {
+    receiver,
+    setRate,
+    put: (more = {}) => ask(user, `PUT ${path}`, { ...body, ...more }),
+    status: async () => (await ask(admin, `GET ${path}`)).status,
+    /** Answers the debt in bytes. */
+    charge: (bytes: number) => node.security.quotas.charge(owner, rate, bytes) / 1_000,
+    async [Symbol.asyncDispose]() {
+      await ask(admin, `DELETE ${path}`);
+      await receiver[Symbol.asyncDispose]();
+    },
+  };
+}
+
+const large = JSON.stringify({ n: 1, rest: "x".repeat(10_000) });
+const lettersTo = (deadLetterTopic: string) => ({ retry: { attempts: 1 }, deadLetterTopic });
+
+test("retries wait for the owner's consumer_byte_rate", async () => {
+  await write("retries", large);
+  await using one = await debtor("retries", "consumer_byte_rate", {
+    retry: { minMs: 1, maxMs: 1 },
+  });
+  await one.put();
+  await until(() => one.charge(0) > 2 * large.length, "the charge");
   // Nor does a new driver begin in debt.
-  await ask(user, `PUT ${path}`, { ...body, timeoutMs: 9_000 });
-  for (let writes = 0; writes < 5; writes += 1) await write(name, value);
-  await ask(admin, `GET ${path}`);
-  expect(receiver.received).toHaveLength(1);
-  await setRate(null);
-  await until(() => receiver.received.length > 1, "the next request");
-  await ask(admin, `DELETE ${path}`);
+  await one.put({ timeoutMs: 9_000 });
+  for (let writes = 0; writes < 5; writes += 1) await write("retries", large);
+  await one.status();
+  expect(one.receiver.received).toHaveLength(1);
+  await one.setRate(null);
+  await until(() => one.receiver.received.length > 1, "the next request");
+});
+
+test("a dead letter costs its whole record, whatever fields were sent", async () => {
+  await write("fields", large);
+  await using one = await debtor("fields", "producer_byte_rate", lettersTo("fields.dead"));
+  await one.put({ fields: "n" });
+  await until(async () => (await one.status()).givenUp === 1, "the letter");
+  expect(one.charge(0)).toBeGreaterThan(large.length);
+});
+
+test("the owner's producer_byte_rate holds back dead letters, also across a PUT, and no delivery", async () => {
+  await write("letters", "good");
+  await using one = await debtor("letters", "producer_byte_rate", lettersTo("letters.dead"));
+  const { receiver } = one;
+  receiver.answer = ({ records }) => answer(records[0].value === "good" ? 204 : 500);
+  one.charge(10_000);
+  await one.put();
+  await until(() => receiver.received.length === 1, "the good record");
+  await write("letters", "bad");
+  await until(() => receiver.received.length === 2, "the bad record");
+  await one.put({ timeoutMs: 9_000 });
+  await until(() => receiver.received.length === 3, "the new driver's attempt");
+  expect(await one.status()).toMatchObject({ givenUp: 0, lag: 1 });
+  await one.setRate(null);
+  await until(async () => (await one.status()).lag === 0, "the letter");
+  expect(
+    (await ask(admin, "GET /v1/topics/letters.dead/records?from=earliest")).records,
+  ).toMatchObject([{ value: "bad" }]);
+});
+
+test("a dead letter that has waited is not written once its owner has lost the right", async () => {
+  await write("denied", "bad");
+  await using one = await debtor("denied", "producer_byte_rate", lettersTo("denied.dead"));
+  one.charge(10_000);
+  await one.put();
+  await until(async () => (await one.status()).lastAttempt !== null, "the failure");
+  await addAcls(node.security, theNode, [
+    { ...aclOf("denied", "write", "topic", "denied.dead"), permission: "deny" },
+  ]);
+  await one.setRate(null);
+  const asked = { topics: ["denied"], leaseMs: 100 };
+  const lease = () => ask(admin, "POST /v1/groups/denied/lease", asked);
+  await until(async () => (await lease()).records.length === 1, "the record");
 });
 
 test("nobody subscribes beyond their rights, or touches another's subscription", async () => {
