@@ -277,6 +277,7 @@ export class Host implements ReplicaHost {
     return this.#damage.listen(listener);
   }
 
+  /** What the transport tells: packets of the lanes control, append and bulk. The state of the links follows. */
   onPacket(packet: InPacket): void {
     if (this.#slabs === null || this.#closing !== null) return;
     const { liveness, recollection } = this.#context;

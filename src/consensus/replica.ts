@@ -10,7 +10,6 @@ import type { Outcomes } from "../journal/lost-entries.ts";
 import type { Levels } from "../levels.ts";
 import type { LogIndex, Offset, LocalReplicaId, Term } from "../quantities.ts";
 import type { Slice } from "../bytes/slab.ts";
-import type { InPacket, Lane } from "../transport/transport.ts";
 import type { Acknowledgements } from "./acknowledgements.ts";
 import type { KnownConfiguration } from "./configuration.ts";
 import type { ReplicaIdentity } from "./identity.ts";
@@ -315,11 +314,6 @@ export interface ReplicaHost extends TripTimes {
   replace(logId: string, machine: StateMachine, incarnation: number): Promise<Replica>;
   /** Gauges and counters by name. Cost: O(open replicas). */
   metrics(): Readonly<Record<string, number>>;
-  /** What the transport tells: packets of the lanes control, append and bulk, and the state of the links. */
-  onPacket(packet: InPacket): void;
-  onUp(nodeId: number): void;
-  onBroken(nodeId: number, lane: Lane): void;
-  onDown(nodeId: number): void;
   close(): Promise<void>;
 }
 

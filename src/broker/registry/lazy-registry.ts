@@ -5,14 +5,12 @@ import type { FormatPort } from "../../registry/format-jobs.ts";
 import type { Calls } from "../../transport/calls.ts";
 import type { World } from "../../world.ts";
 import type { LocalBroker } from "../local-broker.ts";
-import type { Topics } from "../topics.ts";
 import type { Registry } from "./registry.ts";
 
 export interface RegistryParts {
   readonly world: World;
   readonly calls: Calls;
   readonly nodeId: number;
-  readonly topics: Topics;
   readonly settings: { readonly registryBytesMax: number };
   readonly broker: LocalBroker;
   /** Left out: a Worker. */
