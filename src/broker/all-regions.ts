@@ -5,6 +5,7 @@
 // Promise: a repeated append waits like the first; whoever is refused here hears sideEffects unknown, for the append is
 // committed. Left to others: the append (partition).
 
+import { idsOf } from "../cluster/layout.ts";
 import { deposed } from "../consensus/replica-faults.ts";
 import type { Replica } from "../consensus/replica.ts";
 import { refuse } from "../errors.ts";
@@ -49,9 +50,7 @@ export async function appendInAllRegions(
 /** Node ids by region; nodes without one are left out. */
 function regionsOf({ members, logId }: Replica, assignments: Assignments): Map<string, number[]> {
   const replicas = [...members.voters, ...members.learners, ...assignments.of(logId)];
-  const nodes = new Set(
-    [...replicas, ...assignments.possibleReaders(logId)].map(({ nodeId }) => nodeId),
-  );
+  const nodes = new Set(idsOf([...replicas, ...assignments.possibleReaders(logId)]));
   const regions = Map.groupBy(nodes, (nodeId) => assignments.regionOf(nodeId));
   regions.delete("");
   return regions;

@@ -3,17 +3,23 @@
 // Promise: a few map look-ups; a log that is not there has no nodes. Left to others: changing it, and how replicas are
 // created and removed (cluster/), what the log's own configuration says by now (consensus).
 
-import { initialMembersOf, isGone, placeOf } from "../cluster/initial-members.ts";
+import {
+  initialMembersOf,
+  isGone,
+  moveOf,
+  partitionOf,
+  placeOf,
+} from "../cluster/initial-members.ts";
 import type { NodeState } from "../cluster/cluster-state.ts";
 import type { Controller } from "../cluster/controller.ts";
-import { defaultFactorMax, Layout } from "../cluster/layout.ts";
+import { defaultFactorMax, idsOf, Layout } from "../cluster/layout.ts";
 import type { Quarantine } from "../cluster/quarantine.ts";
 import type { Survivor } from "../cluster/recovery.ts";
 import { regionOf } from "../cluster/regions.ts";
 import { isCopy } from "../cluster/topic-owner.ts";
 import { settingsOf, type ConfigValues } from "../cluster/topic-settings.ts";
 import { replicasOf, type TopicState } from "../cluster/topic-state.ts";
-import type { ReplicaIdentity } from "../consensus/identity.ts";
+import { type ReplicaIdentity, topicIdOf } from "../consensus/identity.ts";
 import type { InitialMembers, Provenance } from "../consensus/replica.ts";
 
 type Metadata = Pick<Controller, "state" | "isDeleted">;
@@ -58,31 +64,26 @@ export class Assignments {
 
   /** of(), where those are known to be the voters; none during a move, or after a recovery while lost nodes are still wanted. */
   settled(logId: string): readonly ReplicaIdentity[] {
-    const { topicId = "", partition = 0 } = placeOf(logId) ?? {};
-    const move = this.#metadata.state.topicById(topicId)?.moves.get(partition);
-    return move?.settled === false ? [] : this.of(logId);
+    return moveOf(this.#metadata.state, logId)?.settled === false ? [] : this.of(logId);
   }
 
   /** Nodes that may lead or know who does: those of of(), then those that are not wanted and may still vote, as during a move
    *  or after a recovery. */
   nodesToAsk(logId: string): readonly number[] {
-    const { topicId = "", partition = 0 } = placeOf(logId) ?? {};
-    const leaving = this.#metadata.state.topicById(topicId)?.moves.get(partition)?.removing ?? [];
-    return [...new Set([...this.of(logId), ...leaving].map(({ nodeId }) => nodeId))];
+    const leaving = moveOf(this.#metadata.state, logId)?.removing ?? [];
+    return [...new Set(idsOf([...this.of(logId), ...leaving]))];
   }
 
   /** of(), and the learners behind them. */
   withReaders(logId: string): readonly ReplicaIdentity[] {
-    const place = placeOf(logId);
-    return place === null
-      ? []
-      : replicasOf(this.#metadata.state.topicById(place.topicId), place.partition);
+    const known = partitionOf(this.#metadata.state, logId);
+    return known === null ? [] : replicasOf(known.topic, known.partition);
   }
 
   /** All nodes of the regions in which placement.readers wants a replica, also silent ones, but none that is drained. */
   possibleReaders(logId: string): readonly NodeState[] {
     const { state } = this.#metadata;
-    const topic = state.topicById(placeOf(logId)?.topicId ?? "");
+    const topic = this.#topicStateOf(logId);
     if (topic === null || this.of(logId).length < defaultFactorMax) return [];
     const { nodes, readerRegions } = Layout.of(state, topic.configs);
     return nodes.filter(
@@ -141,7 +142,7 @@ export class Assignments {
   /** A committed record says that this node's replica of that incarnation is out of the log for good, and no recovery is
    *  about to take it back. */
   isGone(logId: string, incarnation: number): boolean {
-    if (this.#metadata.isDeleted(placeOf(logId)?.topicId ?? "")) return true;
+    if (this.#metadata.isDeleted(topicIdOf(logId))) return true;
     if (!isGone(this.#metadata.state, logId, { nodeId: this.nodeId, incarnation })) return false;
     return this.of(logId).length === 0 || this.#survivor?.keeps(logId) !== true;
   }
@@ -156,7 +157,7 @@ export class Assignments {
   }
 
   #topicStateOf(logId: string): TopicState | null {
-    return this.#metadata.state.topicById(placeOf(logId)?.topicId ?? "");
+    return this.#metadata.state.topicById(topicIdOf(logId));
   }
 }
 

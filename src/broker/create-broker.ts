@@ -29,6 +29,7 @@ import { Departures, serveTerms } from "../cluster/departures.ts";
 import { serveCopies } from "../cluster/peer-copies.ts";
 import { Quarantine } from "../cluster/quarantine.ts";
 import { isCopy } from "../cluster/topic-owner.ts";
+import { topicIdOf } from "../consensus/identity.ts";
 import { hasLostVote } from "../consensus/recollection.ts";
 import {
   metadataIn,
@@ -485,8 +486,7 @@ function openReadModel(
  *  stays, whatever it is. */
 async function dropLeftovers(controller: Controller, logs: PartitionLogs): Promise<void> {
   for (const logId of logs.logIds())
-    if (controller.isDeleted(placeOf(logId)?.topicId ?? ""))
-      await logs.remove(logId).catch(() => undefined);
+    if (controller.isDeleted(topicIdOf(logId))) await logs.remove(logId).catch(() => undefined);
 }
 
 function afterHold(parts: Promise<MarkerParts>, options: BrokerOptions): Promise<MarkerParts> {

@@ -8,6 +8,7 @@
 import { placeOf } from "../cluster/initial-members.ts";
 import { rulesOf } from "../cluster/placement-rules.ts";
 import { isTiered } from "../cluster/tier-settings.ts";
+import { topicIdOf } from "../consensus/identity.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import { Fault, granted, type Refusal } from "../errors.ts";
 import type { Partition } from "../partition/partition.ts";
@@ -129,7 +130,7 @@ export class TierRounds {
   ): Generator<{ readonly topic: Topic; readonly logId: string }> {
     const { topics, partitions } = this.#parts;
     for (const logId of logIds) {
-      const topic = topics.byId(placeOf(logId)?.topicId ?? "");
+      const topic = topics.byId(topicIdOf(logId));
       const wasTiered = (partitions.opened(logId)?.manifest ?? null) !== null;
       if (topic !== null && (wasTiered || topic.settings.tier.mode !== "off"))
         yield { topic, logId };

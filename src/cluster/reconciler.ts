@@ -14,19 +14,12 @@
 // others: what is wanted (planner.ts), how a replica is opened (the owner of the logs).
 
 import { Bug, unreachable } from "../assert.ts";
-import type { ReplicaIdentity } from "../consensus/identity.ts";
+import { type ReplicaIdentity, topicIdOf } from "../consensus/identity.ts";
 import { flushMsMax } from "../consensus/liveness/node-health.ts";
 import type { Replica, ReplicaHost } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
 import { sleep, type World, type Timer } from "../world.ts";
-import {
-  initialMembersOf,
-  isGone,
-  logIdOf,
-  movesIn,
-  partitionOf,
-  placeOf,
-} from "./initial-members.ts";
+import { initialMembersOf, isGone, logIdOf, movesIn, partitionOf } from "./initial-members.ts";
 import type { Change, TopicChange } from "./cluster-state.ts";
 import type { Assignment, Command } from "./commands.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
@@ -324,7 +317,7 @@ export class Reconciler {
     const incarnation = logs.incarnationOf(logId);
     if (incarnation === null) return false;
     // The state forgets a deleted topic without waiting for a node that was away while its replica moved on.
-    if (controller.isDeleted(placeOf(logId)?.topicId ?? "")) return true;
+    if (controller.isDeleted(topicIdOf(logId))) return true;
     return isGone(controller.state, logId, { nodeId, incarnation });
   }
 

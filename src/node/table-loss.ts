@@ -9,9 +9,9 @@ import { FoldedLog, recordsIn, type StoredRecord, type TextRecord } from "../bro
 import { isSoleTable } from "../broker/internal-shapes.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { holesIn, lostOffsets, type Hole } from "../cluster/holes.ts";
-import { placeOf } from "../cluster/initial-members.ts";
 import { durableStreamsTopic, s2Topic } from "../cluster/topic-names.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
+import { topicIdOf } from "../consensus/identity.ts";
 import { CatalogTable, rows, type Stream } from "../durable-streams/catalog-table.ts";
 import { deadlineOf } from "../durable-streams/lifetimes.ts";
 import { Fault, granted, isDamaged } from "../errors.ts";
@@ -48,7 +48,7 @@ interface Table {
 /** When the broker runs, and before clients come. A table that fails is logged. Cost: each is read once. */
 export async function giveUpDamagedRows(broker: LocalBroker, needs: Needs): Promise<void> {
   for (const stored of Array.from(broker.internals.journal.replicas())) {
-    const topic = broker.controller.state.topicById(placeOf(stored.logId)?.topicId ?? "");
+    const topic = broker.controller.state.topicById(topicIdOf(stored.logId));
     if (!topic || !isSoleTable(topic)) continue;
     await giveUp(topic, stored, { ...needs, broker }).catch((fault: unknown) => {
       if (!(fault instanceof Fault)) throw fault;
