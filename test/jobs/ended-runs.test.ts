@@ -74,3 +74,16 @@ test.each(["Bun", "Deno"] as const)(
   },
   30_000,
 );
+
+test.each([
+  ["event.preventDefault()", "by itself"],
+  ["event.error", "boom"],
+])(
+  "on Deno an app that listens to the global error event with %s ends with %p",
+  async (listener, words) => {
+    const app = `addEventListener("error", (event) => ${listener}); ${appWith("throw new Error('boom')")}`;
+    const trace = expect.stringContaining(words);
+    expect(await endingOf("Deno", [app])).toEqual({ type: "ended", trace, open: [] });
+  },
+  30_000,
+);

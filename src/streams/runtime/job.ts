@@ -46,6 +46,11 @@ export async function run(task: Task): Promise<void> {
 /** Aborts with an error that the app's code has not caught. That would end the Worker at once, and leave the state's file open. */
 function uncaughtSignal(): AbortSignal {
   const uncaught = new AbortController();
+  // Deno tells `process` by a later listener of this event, also of an error that the app has dealt with there.
+  addEventListener("error", (event) => {
+    if (event.defaultPrevented && process.listenerCount("uncaughtException") === 1)
+      event.stopImmediatePropagation();
+  });
   unlessHandled("uncaughtException", (error) => uncaught.abort(error));
   // In a Worker, Bun does not do so by itself.
   unlessHandled("unhandledRejection", (error) => process.emit("uncaughtException", error));
