@@ -26,8 +26,10 @@ const burstSeconds: Readonly<Record<RateName, number>> = {
   request_percentage: 1,
   controller_mutation_rate: 10,
 };
-/** Kafka's clients choose their own ids. Beyond it the bucket that was charged longest ago is forgotten. */
+/** Clients choose their own ids, and issuers of tokens their subjects. Beyond it an old bucket is forgotten for each new one. */
 const bucketsMax = 50_000;
+/** Of the oldest buckets, among which that one is chosen. */
+const candidatesMax = 16;
 const int32Max = 2 ** 31 - 1;
 
 interface Bucket {
@@ -35,6 +37,8 @@ interface Bucket {
   readonly tokens: number;
   /** Monotonic ms. */
   readonly at: number;
+  /** From when on it is as good as a new one, at the rate of its last charge. */
+  readonly fullAt: number;
 }
 
 interface Found {
@@ -77,8 +81,9 @@ export class Quotas {
     const before = buckets.get(key);
     const saved =
       before === undefined ? Infinity : before.tokens + (rate * (at - before.at)) / 1_000;
-    const tokens = Math.min(saved, rate * burstSeconds[name]) - amount;
-    if (amount > 0) keep(found, { tokens, at });
+    const full = rate * burstSeconds[name];
+    const tokens = Math.min(saved, full) - amount;
+    if (amount > 0) keep(found, { tokens, at, fullAt: at + ((full - tokens) / rate) * 1_000 });
     if (tokens < 0) this.throttledSeconds += Math.min(amount, -tokens) / rate;
     return tokens >= 0 ? 0 : Math.min(Math.ceil((-tokens / rate) * 1_000), int32Max);
   }
@@ -122,5 +127,15 @@ export class Quotas {
 
 function keep({ buckets, key }: Found, bucket: Bucket): void {
   buckets.renew(key, bucket);
-  buckets.keepNewest(bucketsMax);
+  if (buckets.size > bucketsMax) forgetOne(buckets, bucket.at);
+}
+
+/** The candidate that is full first; the others count as new. If the oldest went, made-up names would push out any debt. */
+function forgetOne(buckets: RecencyMap<string, Bucket>, now: number): void {
+  const oldest: (readonly [string, Bucket])[] = [];
+  for (const entry of buckets)
+    if (oldest.push(entry) === candidatesMax || entry[1].fullAt <= now) break;
+  const [first] = oldest.reduce((a, b) => (b[1].fullAt < a[1].fullAt ? b : a));
+  for (const [key, bucket] of oldest) buckets.renew(key, bucket);
+  buckets.delete(first);
 }

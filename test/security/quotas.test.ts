@@ -62,6 +62,19 @@ test("no number of client ids makes a user's debt forgotten", () => {
   expect(quotas.waitMs(client("u", ""), rate)).toBe(1_000);
 });
 
+test.each([
+  [{ user: null }, (name: string) => client(name, "")],
+  [{ clientId: null }, (name: string) => client("shop", name)],
+])("under %j a debt outlasts any number of smaller ones, of which some go", (entity, named) => {
+  let now = 0;
+  const quotas = quotasOf([{ ...entity, rates: { [rate]: 10 } }], () => now);
+  quotas.charge(named("debtor"), rate, 1_000);
+  for (let id = 0; id <= 50_000; id += 1, now += 2 ** -20)
+    quotas.charge(named(String(id)), rate, 20);
+  const waits = ["debtor", "0", "49000"].map((name) => quotas.waitMs(named(name), rate));
+  expect(waits).toEqual([99_000, 0, 1_000]);
+});
+
 const node = await startSaslNode();
 afterAll(node.stop);
 const records = "/v1/topics/x/records";
