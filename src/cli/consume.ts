@@ -33,7 +33,7 @@ import { listenForInterrupt } from "./interrupt.ts";
 import { isOneLine, lineGroups } from "./lines.ts";
 import type { RecordJson } from "../../edge/client/read-record.ts";
 import { printFormatOf } from "./schema-properties.ts";
-import { lineOfRecord, type PrintFormat } from "./record-line.ts";
+import { hasSchemaId, lineOfRecord, type PrintFormat } from "./record-line.ts";
 
 const pageRecords = 1_000;
 /** Pages double while they come quickly: on a slow link the largest would time out at every attempt. */
@@ -134,6 +134,8 @@ class Printer {
   #left: number;
   /** A program may take each line for a record, and nobody was warned yet. */
   #watchesLineEnds: boolean;
+  /** A person reads values as they are stored, and has seen none yet. */
+  #watchesSchemaId: boolean;
   #writing: Promise<void> = Promise.resolve();
 
   /** `failed` hears of a write that nobody awaits. */
@@ -143,6 +145,8 @@ class Printer {
     this.#failed = failed;
     this.#format = printFormatOf(call);
     this.#watchesLineEnds = call.terminal.screen() === null;
+    this.#watchesSchemaId =
+      call.terminal.screen() !== null && !decodes(call) && call.options.file === null;
     this.#left = max ?? Number.POSITIVE_INFINITY;
   }
 
@@ -158,6 +162,11 @@ class Printer {
       this.#call.terminal.say(
         `Partition ${record.partition}, offset ${record.offset}: ${escapeControls(record.valueError)}`,
       );
+    if (this.#watchesSchemaId && hasSchemaId(record))
+      this.#call.terminal.say(
+        "This value begins like one with a schema: --decode gives it as JSON",
+      );
+    this.#watchesSchemaId = false;
     const line = lineOfRecord(record, this.#format);
     if (this.#watchesLineEnds && !isOneLine(line)) this.#warnOfLineEnd(record);
     if (this.#lines.length === 0)

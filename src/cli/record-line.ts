@@ -7,6 +7,7 @@
 
 import type { RecordJson } from "../../edge/client/read-record.ts";
 import { Failure } from "./failure.ts";
+import { unframe } from "../records/schema-id.ts";
 import { parseExact } from "../registry/exact-json.ts";
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -159,6 +160,11 @@ export function lineOfRecord(record: RecordJson, format: PrintFormat): Uint8Arra
     value,
     Buffer.from(`${idText(record.valueSchemaId)}\n`),
   ]);
+}
+
+/** The value begins as those do that were written by a schema of the registry. */
+export function hasSchemaId({ value, valueBase64 }: RecordJson): boolean {
+  return unframe("value", bytesOf(value, valueBase64), []) !== null;
 }
 
 /** Null prints as null, as Kafka's own consumer does. */

@@ -3,7 +3,7 @@ import * as fc from "fast-check";
 import { diffLines, schemaLines } from "../../edge/contract/schema-text.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { avroRecord, orderSchemas } from "../registry/order-schemas.ts";
-import { runLine } from "./memory-terminal.ts";
+import { runLine, type RunOptions } from "./memory-terminal.ts";
 
 setDefaultTimeout(60_000);
 const broker = await startBroker();
@@ -105,6 +105,18 @@ test("produce and consume take the properties of kafka-avro-console-*", async ()
       "consume logins --until-end --property print.key=true --property print.offset=true --property print.schema.ids=true",
     ),
   ).toMatch(/^Offset:0\t"a"\t\d+\t\{.*\}\t\d+\n$/);
+});
+
+test("consume names --decode once, to a person who sees records with a schema's id", async () => {
+  await out('produce framed --property value.schema="int"', "1\n2\n");
+  await out("produce longs", "\0\0\0\0\0\0\0\u0007\n");
+  const screen = { columns: 80, rows: 24 };
+  const told = async (rest: string, options: RunOptions = { screen }) =>
+    (await runLine(`consume ${rest} --until-end --url ${broker.url}`, options)).err;
+  expect((await told("framed")).match(/--decode/g)).toHaveLength(1);
+  expect(await told("framed", {})).not.toContain("--decode");
+  expect(await told("framed --decode")).toBe("");
+  expect(await told("longs")).toBe("");
 });
 
 test("a diff holds both texts, and indenting changes no JSON", () => {
