@@ -86,3 +86,13 @@ test("a name in the schemas of both key and value, as a captured row has it, is 
   const create = "CREATE TABLE t WITH (kafka_topic='t', partitions=1, format='PROTOBUF')";
   expect(await sandbox.run(create).catch(String)).toContain("List the columns");
 });
+
+test.each([
+  ["CREATE TABLE t WITH (kafka_topic='t', partitions=1, value_format='AVRO')", "FORMAT='AVRO'"],
+  ["CREATE STREAM c AS SELECT after->totl FROM s", "'S.AFTER': there are ID, `total`"],
+])("over change events, the refusal of %s tells a way on", async (statement, way) => {
+  const sandbox = new Sandbox();
+  await sandbox.run(`CREATE STREAM s (after STRUCT<id INT, \`total\` INT>)
+    WITH (kafka_topic='t', partitions=1, value_format='AVRO')`);
+  expect(await sandbox.run(statement).catch(String)).toContain(way);
+});

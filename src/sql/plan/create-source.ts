@@ -213,7 +213,7 @@ function checkColumns(source: Source): void {
   if (source.kind === "table" && source.keys.length === 0)
     fail(
       "invalid_statement",
-      "A table needs a PRIMARY KEY column. It may be the only one listed, where the registry has the others",
+      "A table needs a PRIMARY KEY column. It may be the only one listed, where the registry has the others. If it has the key too, list none and name its format, as by FORMAT='AVRO'",
     );
 }
 
