@@ -22,6 +22,9 @@ import { Offenders } from "./offenders.ts";
 const busyBytes = 250e6;
 /** The dearest request takes 80 MB, and must still fit below 500. */
 const criticalBytes = 405e6;
+/** On Deno the thread waits for a collection that is meant to run beside the work. And that gives back pages which a light load takes
+ *  again within seconds, so with less it would follow at the end of every rest. */
+const besideGrowthBytes = "Deno" in globalThis ? 56e6 : 16e6;
 
 interface Stage {
   readonly part: "workers" | "beside" | "all";
@@ -38,7 +41,13 @@ const stages: readonly Stage[] = [
   { part: "workers", aboveBytes: busyBytes, growthBytes: 24e6, restMs: 0 },
   // This heap too, while the work goes on: its last pause takes 40 ms. The collector counts the journal's cache as living, and by
   // itself let 70 MB die old before it began.
-  { part: "beside", aboveBytes: busyBytes, growthBytes: 16e6, restMs: 10_000, mostShortage: 0 },
+  {
+    part: "beside",
+    aboveBytes: busyBytes,
+    growthBytes: besideGrowthBytes,
+    restMs: 10_000,
+    mostShortage: 0,
+  },
   { part: "beside", aboveBytes: 425e6, growthBytes: 16e6, restMs: 500, leastShortage: 1 },
   // Large work waits now, and with it the allocations that would set off the collection which it waits for.
   {
