@@ -508,12 +508,14 @@ export class PeerSide {
         : await this.#tls.certify({ ...certify, nodeId: member });
     const isKnown = isAddressChange(request) ? member === request.moved.nodeId : member !== null;
     if (!isKnown && asker.unproven !== null) return asker.unproven;
+    // Also during the start, which may last until this member has been heard.
+    if (isAddressChange(request) && request.memberOf === nameOfCluster(this.#identity))
+      return this.#introduce(request, asker);
     const owner = this.#owner;
     if (owner === null) return starting;
     // The end of a recovery would replace the replicas that the node has just been given.
     if (!isAddressChange(request))
       return this.survivor?.isRecovering === true ? starting : await owner.join(request);
-    if (request.memberOf === nameOfCluster(this.#identity)) return this.#introduce(request, asker);
     const fault = addressChangeFault(request, owner.state());
     return (
       fault ??

@@ -104,6 +104,13 @@ export const restoreMutants: readonly Mutant[] = [
     test: "test/simulation/controller.test.ts",
   },
   {
+    id: "a node that is starting takes no introduction",
+    file: "src/node/peer-side.ts",
+    find: "return this.#introduce(request, asker);",
+    replace: "return this.#owner === null ? starting : this.#introduce(request, asker);",
+    test: "test/simulation/unknown-members.test.ts",
+  },
+  {
     id: "a node learns who an unknown member is only after its start",
     file: "src/node/peer-side.ts",
     find: "void this.list.seek(from);",
