@@ -16,6 +16,7 @@ import type { Asker } from "../transport/peer-auth.ts";
 import type { RpcChannel } from "../transport/rpc-channel.ts";
 import type { OutPacket, Peer, Transport } from "../transport/transport.ts";
 import type { Host, HostOptions } from "../consensus/host.ts";
+import { asSoleVoter } from "../consensus/configurations.ts";
 import { controllerLogId } from "../consensus/identity.ts";
 import { packetKinds } from "../consensus/wire/packet-kinds.ts";
 import { PeerList } from "../cluster/peer-list.ts";
@@ -96,6 +97,9 @@ export class PeerSide {
   #handover: AuthorityHandover | null = null;
   #closed = false;
   #owner: Owner | null = null;
+  /** Its start may last until an unknown member has been heard. Not so a refused folder's, nor that of one that decides alone:
+   *  no warning marks that one's replica, so it would vote and follow before it is refused (#onSender()). */
+  #startsAmongOthers = false;
   #removed = false;
   /** Why peers refuse this node, by peer; of those that it has not reached since. */
   readonly #refusals = new Map<number, Fault>();
@@ -192,6 +196,8 @@ export class PeerSide {
       this.founding = new Founding({ world: this.#world, listenMs, dir: this.#dir, isAlone });
       void this.founding.refuted.then((why) => this.refuseFolder(why));
     }
+    const metadata = host.stored(controllerLogId);
+    this.#startsAmongOthers = metadata === null || asSoleVoter(metadata, this.#nodeId) === null;
     this.list.open(peers);
   }
 
@@ -508,10 +514,9 @@ export class PeerSide {
         : await this.#tls.certify({ ...certify, nodeId: member });
     const isKnown = isAddressChange(request) ? member === request.moved.nodeId : member !== null;
     if (!isKnown && asker.unproven !== null) return asker.unproven;
-    // Also during the start, which may last until this member has been heard.
-    if (isAddressChange(request) && request.memberOf === nameOfCluster(this.#identity))
-      return this.#introduce(request, asker);
     const owner = this.#owner;
+    if (isAddressChange(request) && request.memberOf === nameOfCluster(this.#identity))
+      return owner !== null || this.#startsAmongOthers ? this.#introduce(request, asker) : starting;
     if (owner === null) return starting;
     // The end of a recovery would replace the replicas that the node has just been given.
     if (!isAddressChange(request))

@@ -106,8 +106,15 @@ export const restoreMutants: readonly Mutant[] = [
   {
     id: "a node that is starting takes no introduction",
     file: "src/node/peer-side.ts",
-    find: "return this.#introduce(request, asker);",
-    replace: "return this.#owner === null ? starting : this.#introduce(request, asker);",
+    find: "owner !== null || this.#startsAmongOthers",
+    replace: "owner !== null",
+    test: "test/simulation/unknown-members.test.ts",
+  },
+  {
+    id: "a refused folder, or one that decides alone, takes introductions during its start",
+    file: "src/node/peer-side.ts",
+    find: "owner !== null || this.#startsAmongOthers",
+    replace: "true",
     test: "test/simulation/unknown-members.test.ts",
   },
   {
