@@ -11,7 +11,7 @@ import { builtIn } from "./functions/catalogue.ts";
 import type { Definition, Overload, Site } from "./functions/definition.ts";
 import { chooseOverload, type Argument } from "./functions/overload.ts";
 import { between, comparison, like, logical, membership } from "./predicates.ts";
-import { printExpression, printName } from "./printer.ts";
+import { printExpression, printSomeNames } from "./printer.ts";
 import { derived, Program, type Code } from "./program.ts";
 import { unitMs } from "./query-grammar.ts";
 import { resolveType } from "./resolve-type.ts";
@@ -485,10 +485,10 @@ export class Generator {
       );
     const at = code.type.fields.findIndex((field) => field.name === name);
     if (at < 0) {
-      const there = code.type.fields.slice(0, 30).map((field) => printName(field.name));
+      const there = code.type.fields.map((field) => field.name);
       fail(
         "unknown_column",
-        `Could not find field '${name}' in '${printExpression(base)}': there are ${there.join(", ") || "none"}`,
+        `Could not find field '${name}' in '${printExpression(base)}': there are ${printSomeNames(there)}`,
       );
     }
     return this.#strict([code], code.type.fields[at].type, (struct) => `${struct}[${at}]`);

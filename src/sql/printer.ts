@@ -332,6 +332,10 @@ export function printName(name: string): string {
   return plain ? name : `\`${name.replaceAll("`", "``")}\``;
 }
 
+/** For a message that says what there is: the first 30. */
+export const printSomeNames = (names: readonly string[]): string =>
+  names.slice(0, 30).map(printName).join(", ") || "none";
+
 const string = (value: string): string => `'${value.replaceAll("'", "''")}'`;
 
 /** How tightly each kind binds: what binds less tightly than its place wants gets brackets. */

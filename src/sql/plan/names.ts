@@ -2,7 +2,7 @@
 
 import { pseudoColumns, windowBounds } from "../catalogue.ts";
 import { fail } from "../errors.ts";
-import { printExpression, printName } from "../printer.ts";
+import { printExpression, printName, printSomeNames } from "../printer.ts";
 import type { ColumnReference, Expression } from "../syntax.ts";
 import { rewrite } from "../walk.ts";
 import { column, type Step } from "./steps.ts";
@@ -105,7 +105,7 @@ export class Names {
       .flatMap(({ star }) => star);
     return fail(
       "unknown_column",
-      `Column ${printExpression(reference)} cannot be resolved: there are ${there.slice(0, 30).map(printName).join(", ")}`,
+      `Column ${printExpression(reference)} cannot be resolved: there are ${printSomeNames(there)}`,
     );
   }
 

@@ -6,7 +6,7 @@ import type { ViewTable } from "../../views/table.ts";
 import { typeOfColumn } from "../cells.ts";
 import type { Slot } from "../compile.ts";
 import { fail } from "../errors.ts";
-import { printExpression, printName } from "../printer.ts";
+import { printExpression, printName, printSomeNames } from "../printer.ts";
 import type { ColumnReference } from "../syntax.ts";
 import type { Column, Row, Value } from "../types.ts";
 
@@ -111,12 +111,10 @@ export class Frame {
     const found = this.find(node);
     if (found === undefined && this.#outer !== undefined) return this.#outerSlot(node);
     if (found === undefined) {
-      const there = this.inputs.flatMap(({ columns }) =>
-        columns.map(({ name }) => printName(name)),
-      );
+      const there = this.inputs.flatMap(({ columns }) => columns.map(({ name }) => name));
       fail(
         "unknown_column",
-        `Column ${printExpression(node)} cannot be resolved: there are ${there.slice(0, 30).join(", ") || "none yet"}`,
+        `Column ${printExpression(node)} cannot be resolved: there are ${printSomeNames(there)}`,
       );
     }
     const { input, at } = found;
