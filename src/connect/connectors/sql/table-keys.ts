@@ -8,11 +8,14 @@ import type { Change } from "./changes.ts";
 import { columnOf, select, type Database, type Table } from "./database.ts";
 import type { SinkSettings } from "./sink-settings.ts";
 
+/** The names of the columns of each unique index. */
+type Indexes = readonly (readonly string[])[];
+
 export class TableKeys {
   readonly #database: Database;
   readonly #config: SinkSettings;
-  /** By table, the names of the columns of each unique index. None for a view, whose table has them. */
-  readonly #indexes = new Map<string, readonly (readonly string[])[]>();
+  /** By table. None for a view, whose table has them. */
+  readonly #indexes = new Map<string, Indexes>();
   /** The tables that some key has fitted, also one of a batch that was refused and comes again in halves. */
   readonly #fitted = new Set<string>();
 
@@ -38,28 +41,26 @@ export class TableKeys {
   faultOf(table: Table, changes: readonly Change[]): Error | null {
     const indexes = this.#indexes.get(table.name);
     if (indexes === undefined) return null;
-    if (!this.#fitted.has(table.name) && changes.some((change) => this.#fits(table, change)))
-      this.#fitted.add(table.name);
+    const fits = (change: Change) => this.#fits(table, indexes, change);
+    if (!this.#fitted.has(table.name) && changes.some(fits)) this.#fitted.add(table.name);
     const { "pk.mode": mode, "pk.fields": named } = this.#config;
     const mayDiffer = indexes.length > 0 && mode !== "kafka" && named.length === 0;
     const checked = mayDiffer ? ["upsert", "update", "delete"] : ["upsert"];
-    const misfit = changes.find((one) => checked.includes(one.kind) && !this.#fits(table, one));
+    const misfit = changes.find((one) => checked.includes(one.kind) && !fits(one));
     if (misfit === undefined) return null;
     const isStray = mayDiffer && this.#fitted.has(table.name) && !misfit.isCaptured;
     return new (isStray ? DataError : Error)(refusalOf(table, misfit));
   }
 
   /** Whether a unique index finds the change's row. */
-  #fits(table: Table, { kind, key }: Change): boolean {
+  #fits(table: Table, indexes: Indexes, { kind, key }: Change): boolean {
     const names = key.map(({ name }) => columnOf(table, name)?.name);
     const mayHaveMore = kind !== "upsert" || this.#database.dialect.upsertsByAnyIndex;
-    return this.#indexes
-      .get(table.name)!
-      .some(
-        (index) =>
-          index.every((name) => names.includes(name)) &&
-          (mayHaveMore || names.every((name) => index.includes(name!))),
-      );
+    return indexes.some(
+      (index) =>
+        index.every((name) => names.includes(name)) &&
+        (mayHaveMore || names.every((name) => index.includes(name!))),
+    );
   }
 }
 
