@@ -124,6 +124,6 @@ function orFail<T>(action: string, work: () => T): T {
   try {
     return work();
   } catch (cause) {
-    throw new Failure(`Cannot ${action}: ${(cause as Error).message}`, { cause });
+    throw new Failure(`Cannot ${action}: ${messageOf(cause)}`, { cause });
   }
 }

@@ -9,7 +9,7 @@
 
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { Fault } from "../errors.ts";
+import { Fault, messageOf } from "../errors.ts";
 import { isThere } from "../file-presence.ts";
 import { shareFolder, type LockOwner } from "./folder-lock.ts";
 import { firstWholeIndex, type Damage } from "./journal.ts";
@@ -170,7 +170,7 @@ class Verification {
     } catch (thrown) {
       // Whatever it is: no file is read here.
       this.#table = null;
-      const detail = `the flush at byte ${item.position} has whole sums, but makes no sense: ${(thrown as Error).message}`;
+      const detail = `the flush at byte ${item.position} has whole sums, but makes no sense: ${messageOf(thrown)}`;
       this.#fileDamage(file, detail);
     }
     for (const { head, detail } of item.damaged) this.#damage.push(this.#place(file, head, detail));

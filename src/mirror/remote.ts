@@ -6,7 +6,7 @@ import { Buffer } from "node:buffer";
 import { pack } from "msgpackr/pack";
 import { bodyOf } from "../bytes/answer-body.ts";
 import { parseKnownNames } from "../bytes/numeric-names.ts";
-import { Fault, fetchMessageOf } from "../errors.ts";
+import { Fault, fetchMessageOf, messageOf } from "../errors.ts";
 import { withPlainAnswer } from "../plain-answers.ts";
 import { isSealed, seal, unseal } from "../sealed-secrets.ts";
 import { fetchTrusting } from "../tls/trust.ts";
@@ -135,7 +135,7 @@ export function sealed({ secrets = null, warn }: MirrorParts, endpoint: Endpoint
       warn("A mirror's key is stored unencrypted: give all nodes a seal.key in --secrets", {});
     return { ...endpoint, token };
   } catch (thrown) {
-    throw new Fault("invalid_config", `Cannot seal the mirror's key: ${(thrown as Error).message}`);
+    throw new Fault("invalid_config", `Cannot seal the mirror's key: ${messageOf(thrown)}`);
   }
 }
 
@@ -144,7 +144,7 @@ export function unsealed({ secrets = null }: MirrorParts, endpoint: Endpoint): E
   try {
     return { ...endpoint, token: endpoint.token && unseal(endpoint.token, secrets) };
   } catch (thrown) {
-    const detail = `Cannot use the mirror's key: ${(thrown as Error).message}`;
+    const detail = `Cannot use the mirror's key: ${messageOf(thrown)}`;
     throw new Fault("mirror_source_failed", detail);
   }
 }

@@ -7,7 +7,7 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import { certificatesIn, chainEnd } from "../certificate-chain.ts";
-import { Fault } from "../errors.ts";
+import { Fault, messageOf } from "../errors.ts";
 import { contextOf, type ServerTls } from "../sockets/tls.ts";
 import type { PeerTls } from "../transport/peer-auth.ts";
 import type { PeerLog } from "../transport/peer-log.ts";
@@ -85,7 +85,7 @@ export class CertificateFiles implements PeerTls {
       }
       this.#refused = null;
     } catch (fault) {
-      const why = (fault as Error).message;
+      const why = messageOf(fault);
       if (why !== this.#refused) log.write("warn", "The old TLS files stay in use", { why });
       this.#refused = why;
     }
@@ -137,7 +137,7 @@ function faultIn({ cert, key = "", ca, clientCa }: Texts): string | null {
     if (cert !== undefined) createSecureContext(contextOf({ cert, key, clientCa }));
     return null;
   } catch (fault) {
-    return `a certificate cannot be read (${(fault as Error).message})`;
+    return `a certificate cannot be read (${messageOf(fault)})`;
   }
 }
 

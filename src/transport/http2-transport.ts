@@ -10,7 +10,7 @@
 
 import { isLoopback } from "../address.ts";
 import { assert } from "../assert.ts";
-import { Fault } from "../errors.ts";
+import { Fault, messageOf } from "../errors.ts";
 import { Levels } from "../levels.ts";
 import { connectionsMax } from "../sockets/connections-max.ts";
 import { WakingTime } from "../waking-time.ts";
@@ -142,7 +142,7 @@ class Http2Transport implements Transport {
     try {
       this.#port = await server.listen();
     } catch (thrown) {
-      const detail = `Cannot open peer port ${listen.host}:${listen.port}: ${(thrown as Error).message}`;
+      const detail = `Cannot open peer port ${listen.host}:${listen.port}: ${messageOf(thrown)}`;
       throw new Fault("invalid_config", detail, { cause: thrown });
     }
     this.#tick();

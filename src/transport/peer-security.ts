@@ -1,6 +1,6 @@
 // What must hold before a peer port is opened.
 
-import { type Refusal, refuse } from "../errors.ts";
+import { messageOf, refuse, type Refusal } from "../errors.ts";
 import { keyFits, type PeerAuthOptions, secretCharsMin } from "./peer-auth.ts";
 
 export interface PeerBind extends PeerAuthOptions {
@@ -34,6 +34,6 @@ function tlsFault(tls: NonNullable<PeerBind["tls"]>): string | null {
   try {
     return keyFits(tls) ? null : "the key does not belong to the certificate";
   } catch (error) {
-    return `certificate and key must be PEM texts: ${(error as Error).message}`;
+    return `certificate and key must be PEM texts: ${messageOf(error)}`;
   }
 }

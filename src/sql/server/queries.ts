@@ -2,7 +2,7 @@
 
 import { namesOf } from "../../app-names.ts";
 import type { Broker } from "../../broker/broker.ts";
-import { granted } from "../../errors.ts";
+import { granted, messageOf } from "../../errors.ts";
 import { firstOf, type Jobs, type JobSpec } from "../../jobs/job.ts";
 import { topicOfView } from "../../views/table.ts";
 import type { Views } from "../../views/views.ts";
@@ -41,7 +41,7 @@ export async function awaitStart(
   } catch (thrown) {
     const status = await jobs.status(jobOfQuery(id));
     const trace = status.ok ? status.tasks[0].trace : null;
-    return trace?.split("\n")[0] ?? (thrown as Error).message;
+    return trace?.split("\n")[0] ?? messageOf(thrown);
   }
 }
 

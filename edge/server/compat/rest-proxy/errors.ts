@@ -1,6 +1,6 @@
 // The REST Proxy's error codes, and which of them stands for which of ours.
 
-import { codes, Fault, type Code } from "../../../../src/errors.ts";
+import { codes, Fault, messageOf, type Code } from "../../../../src/errors.ts";
 import { RegistryError } from "../../../../src/registry/errors.ts";
 
 /** The HTTP status is the first three digits of each. */
@@ -65,7 +65,7 @@ const ofFaults: Readonly<Record<"v2" | "v3", Partial<Record<Code, number>>>> = {
 /** Throws again what is a bug. */
 export function errorOf(thrown: unknown, version: "v2" | "v3") {
   const told = (errorCode: number, status = Number(String(errorCode).slice(0, 3))) => {
-    return { status, error_code: errorCode, message: (thrown as Error).message };
+    return { status, error_code: errorCode, message: messageOf(thrown) };
   };
   if (thrown instanceof ProxyError) return told(thrown.errorCode);
   if (thrown instanceof RegistryError) return told(errorCodes.bad_request);
