@@ -327,9 +327,10 @@ export class Ownership {
     if (onError === "stop") return null;
     if (++this.#failedInEpoch <= loggedMax)
       this.#task.log("warn", `Left out the record at ${placeOf(record)}: ${messageOf(error)}`);
-    return onError === "skip"
-      ? []
-      : [deadLetter(namesOf(app).deadLetters, record, { error, now: world.now() })];
+    const { deadLetters } = namesOf(app);
+    // A dead letter is there already. Written anew it would be read anew, for ever.
+    if (onError === "skip" || record.topic === deadLetters) return [];
+    return [deadLetter(deadLetters, record, { error, now: world.now() })];
   }
 
   #report(): void {

@@ -243,6 +243,17 @@ test("a record that throws, and one whose result the log refuses, become dead le
 
 const bad = () => assert.fail("bad");
 
+test("a dead letter that fails in its own app is not written once more", async () => {
+  await using rig = await Rig.start();
+  await rig.broker.send("bank-dead-letters", [{ value: 1 }]);
+  const graph = new Graph();
+  jsonSink(mapValues(jsonSource(graph, "bank-dead-letters"), bad), "out");
+  const task = rig.run({ graph, onError: "dead-letter" });
+  await dealtWith(task, 1);
+  await task.stop();
+  expect(await valuesOf(rig, "bank-dead-letters")).toEqual([1]);
+});
+
 test.each([1, 5])(
   "none of %d records is skipped for a result that fell due with it",
   async (count) => {
