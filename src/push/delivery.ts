@@ -6,6 +6,7 @@
 // lease sends no more. A failing target keeps its lane, and so gets no new records; one that answers 207 works, and gives it up.
 
 import type { Settlement } from "../broker/shares.ts";
+import type { RateName } from "../security/quota-table.ts";
 import type { Semaphore } from "../semaphore.ts";
 import { pause, type Timer, type World } from "../world.ts";
 import type { Settings } from "./subscription.ts";
@@ -33,10 +34,10 @@ export interface DeliveryParts {
   isCurrent(): Promise<boolean>;
   /** null: nothing may be sent any more. */
   send(records: readonly Pending[], attempt: number): Promise<Outcome | null>;
-  /** Charges them to the owner's quota, and waits out its debt or until the signal. False: there was no debt. */
-  payRetry(records: readonly Pending[], signal: AbortSignal): Promise<boolean>;
-  /** Waits out the owner's debt for writing, and charges them. False: the wait was ended, or they may be written no more. */
-  payLetters(bytes: number, signal: AbortSignal): Promise<boolean>;
+  /** To the owner's quota. */
+  charge(rate: RateName, bytes: number): void;
+  /** False: there was a debt, and meanwhile the signal has aborted, or the settings or the owner's rights have ended. */
+  waitOutDebt(rate: RateName, signal: AbortSignal): Promise<boolean>;
   /** False: one of the leases is over. */
   settle(settlements: readonly Settlement[]): Promise<boolean>;
   decided(verdict: Verdict<Pending>): void;
@@ -131,16 +132,19 @@ export class Delivery {
 
   /** A target that fails on purpose could have records sent again, or written as dead letters, without end. */
   async #payRetry(records: readonly Pending[]): Promise<void> {
-    if (this.#goesOn && (await this.#parts.payRetry(records, this.#over.signal)))
-      await this.#catchUp();
+    if (!this.#goesOn) return;
+    this.#parts.charge("consumer_byte_rate", charsOf(records));
+    if (!(await this.#parts.waitOutDebt("consumer_byte_rate", this.#over.signal))) this.stop();
   }
 
   /** Before they are written: a wait behind them would end with the delivery, and so with each PUT. False: they must not be. */
   async #payLetters(givenUp: readonly Pending[], attempt: Attempt): Promise<boolean> {
     if (givenUp.length === 0 || this.#parts.settings.deadLetterTopic === null) return true;
+    if (!(await this.#parts.waitOutDebt("producer_byte_rate", this.#over.signal))) return false;
     const added = letterHeadersBytes + reasonOf(attempt, givenUp[0].failures).length;
     const bytes = givenUp.reduce((sum, record) => sum + record.bytes + added, 0);
-    return await this.#parts.payLetters(bytes, this.#over.signal);
+    this.#parts.charge("producer_byte_rate", bytes);
+    return true;
   }
 
   /** `sent`: the first of its records. */
@@ -196,6 +200,9 @@ export class Delivery {
     if (!isHeld && records === this.#records) this.#isLost = true;
   }
 }
+
+export const charsOf = (records: readonly Pending[]): number =>
+  records.reduce((sum, { text }) => sum + text.length, 0);
 
 function reasonOf({ status, error }: Attempt, failures: number): string {
   const last = status === null ? error : `The target answered ${status}: ${error}`;

@@ -21,7 +21,7 @@ import type { RateName } from "../security/quota-table.ts";
 import type { Security } from "../security/security.ts";
 import { Semaphore } from "../semaphore.ts";
 import { nextTurn, pause, unlessAborted } from "../world.ts";
-import { Delivery, type DeliveryParts, type Pending } from "./delivery.ts";
+import { charsOf, Delivery, type DeliveryParts, type Pending } from "./delivery.ts";
 import type { History } from "./history.ts";
 import { heldCharsMax, type Load } from "./load.ts";
 import { rightsFault } from "./owner.ts";
@@ -54,7 +54,7 @@ export interface DriverParts extends TargetParts {
 /** Of a lease that waits for its turn, and for room. */
 const largeBytesMin = 65_536;
 const batchBytes = { min: 16_384, max: 1_048_576 } as const;
-/** Of values that are filtered and shown before others have their turn. */
+/** Of records that are filtered and shown before others have their turn. */
 const turnBytes = 262_144;
 /** The records of a node that died go to its successor after so long. More for each subscription of the node: one write may wake
  *  them all, and leases that end while they stand in line only make the line longer. */
@@ -132,7 +132,7 @@ export class Driver {
 
   /** Until it is stopped, or something is in the way. */
   async #drive(): Promise<void> {
-    const { world, showOf } = this.#parts;
+    const { world, security, showOf } = this.#parts;
     // Else a node that cannot tell would take records from those that can, again and again.
     await this.#catchUp();
     this.#isBehind = false;
@@ -146,8 +146,8 @@ export class Driver {
       quietMs: () => Math.ceil(this.#quietUntil - world.monotonic()),
       isCurrent: () => this.#isCurrent(),
       send: (records, attempt) => this.#send(() => target.deliver(records, attempt)),
-      payRetry: (records, signal) => this.#pay("consumer_byte_rate", charsOf({ records }), signal),
-      payLetters: (bytes, signal) => this.#payLetters(bytes, signal),
+      charge: (rate, bytes) => void security.quotas.charge(this.#owner, rate, bytes),
+      waitOutDebt: (rate, signal) => this.#waitOutDebt(rate, signal),
       settle: (settlements) => this.#settle(settlements),
       decided: (verdict) => this.#history.count(verdict, world.now()),
     };
@@ -167,30 +167,22 @@ export class Driver {
   }
 
   async #room(): Promise<void> {
-    const { load } = this.#parts;
+    const { world, security, load } = this.#parts;
     const heldMax = this.subscription.settings.concurrency + restingMax;
     while (this.#deliveries.size >= (load.isCrowded ? 1 : heldMax))
       await new Promise<void>((resolve) => (this.#onEnded = resolve));
     await this.#lanes.run(() => Promise.resolve());
-    await this.#pay("consumer_byte_rate", 0, this.#stop.signal);
+    const debtMs = () => security.quotas.charge(this.#owner, "consumer_byte_rate", 0);
+    for await (const _ of waitOutDebt(world, debtMs, this.#stop.signal));
   }
 
-  /** Charges the owner, and waits out the debt or until the signal. False: there was none. */
-  async #pay(rate: RateName, bytes: number, signal: AbortSignal): Promise<boolean> {
+  /** As DeliveryParts.waitOutDebt(). */
+  async #waitOutDebt(rate: RateName, signal: AbortSignal): Promise<boolean> {
     const { world, security } = this.#parts;
-    if (security.quotas.charge(this.#owner, rate, bytes) === 0) return false;
     const debtMs = () => security.quotas.charge(this.#owner, rate, 0);
+    if (debtMs() === 0) return true;
     for await (const _ of waitOutDebt(world, debtMs, signal));
-    return true;
-  }
-
-  /** As DeliveryParts.payLetters(). */
-  async #payLetters(bytes: number, signal: AbortSignal): Promise<boolean> {
-    const { security } = this.#parts;
-    const hasWaited = await this.#pay("producer_byte_rate", 0, signal);
-    if (hasWaited && (signal.aborted || !(await this.#isCurrent()) || !this.#mayAct)) return false;
-    security.quotas.charge(this.#owner, "producer_byte_rate", bytes);
-    return true;
+    return !signal.aborted && (await this.#isCurrent()) && this.#mayAct;
   }
 
   get #mayAct(): boolean {
@@ -213,7 +205,7 @@ export class Driver {
       await this.#keepWanted(delivery, leased, show);
     };
     const hasRoom = (): boolean =>
-      delivery.records.length < batch.maxRecords && charsOf(delivery) < batchBytes.max / 2;
+      delivery.records.length < batch.maxRecords && charsOf(delivery.records) < batchBytes.max / 2;
     await add(this.#isBusy ? waitMs.busy : Math.round(waitMs.idle * (1 + world.random())));
     if (batch.lingerMs === 0 || delivery.records.length === 0 || !hasRoom()) return;
     if (ordered === "partition") {
@@ -293,8 +285,8 @@ export class Driver {
         await nextTurn(this.#parts.world);
         inTurn = 0;
       }
-      inTurn += record.value?.length ?? 0;
       const bytes = bytesOfLeased([record]);
+      inTurn += bytes;
       const { topic, partition, offset, lease } = record;
       const text = show(record);
       if (text === null) passed.push(lease);
@@ -326,7 +318,7 @@ export class Driver {
 
   #start(delivery: Delivery): void {
     const { load, security } = this.#parts;
-    const [places, chars] = [delivery.records.map(placeKey), charsOf(delivery)];
+    const [places, chars] = [delivery.records.map(placeKey), charsOf(delivery.records)];
     // A partition's new leader knows no leases, and hands out again what may be on its way to the target.
     const overtaken = new Set(places.flatMap((place) => this.#byPlace.get(place) ?? []));
     for (const earlier of overtaken) earlier.stop();
@@ -374,6 +366,3 @@ export class Driver {
 
 /** One record always comes, however few bytes a lease asks for. */
 class NoRoom extends Error {}
-
-const charsOf = ({ records }: Pick<Delivery, "records">): number =>
-  records.reduce((sum, { text }) => sum + text.length, 0);

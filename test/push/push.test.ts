@@ -131,8 +131,8 @@ test("a request that the node's own stop cuts off is not the last attempt", asyn
       delivery.stop();
       return Promise.resolve({ attempt: { status: null } } as Outcome);
     },
-    payRetry: () => Promise.resolve(false),
-    payLetters: () => Promise.resolve(true),
+    charge: () => undefined,
+    waitOutDebt: () => Promise.resolve(true),
     settle: (all) => Promise.resolve(settled.push(...all.map(({ type }) => type)) > 0),
     decided: () => undefined,
   });
