@@ -52,7 +52,7 @@ export class Quotas {
   readonly #world: Pick<World, "monotonic">;
   readonly #rows: () => ReadonlyMap<string, Quota>;
   readonly #buckets = new RecencyMap<string, Bucket>();
-  /** Those of a default for client ids. Among the others, made-up ids would push a user's debt out. */
+  /** Those of a default for client ids. Among the others, made-up ids that owe more would push a user's debt out. */
   readonly #ofEachClient = new RecencyMap<string, Bucket>();
   /** All the debt that clients have run into, as time to wait. */
   throttledSeconds = 0;

@@ -62,6 +62,17 @@ test("no number of client ids makes a user's debt forgotten", () => {
   expect(quotas.waitMs(client("u", ""), rate)).toBe(1_000);
 });
 
+test("nor do client ids that owe more than the user", () => {
+  const quotas = quotasOf([
+    { user: "u", rates: { [rate]: 10 } },
+    { clientId: null, rates: { consumer_byte_rate: 10 } },
+  ]);
+  quotas.charge(client("u", ""), rate, 20);
+  for (let id = 0; id <= 50_000; id += 1)
+    quotas.charge(client("u", String(id)), "consumer_byte_rate", 30);
+  expect(quotas.waitMs(client("u", ""), rate)).toBe(1_000);
+});
+
 test.each([
   [{ user: null }, (name: string) => client(name, "")],
   [{ clientId: null }, (name: string) => client("shop", name)],
