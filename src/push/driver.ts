@@ -294,7 +294,7 @@ export class Driver {
     }
     if (wanted.length > 0) delivery.add(wanted, leased.leaseMs);
     if (passed.length === 0) return;
-    const type = (await this.#isCurrent()) ? "ack" : "return";
+    const type = (await this.#isCurrent()) && this.#mayAct ? "ack" : "return";
     // Else it might overtake those that go back.
     if (type === "return") delivery.stop();
     await this.#settle(passed.map((lease) => ({ lease, type })));

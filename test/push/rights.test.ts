@@ -1,4 +1,4 @@
-import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -69,6 +69,22 @@ test.each(["key", "acl"])(
     await until(() => one.values().includes("after"), "the record");
   },
 );
+
+test("a filter passes over no record once its owner has lost the right", async () => {
+  await using one = await subscriber("sieve");
+  using leases = spyOn(await node.node.broker.shares(), "lease");
+  await ask(one.user, `PUT ${one.path}`, { ...one.body, filter: { key: "none" } });
+  await until(
+    () => leases.mock.calls.some(([{ groupId, waitMs }]) => groupId === "sieve" && waitMs > 60_000),
+    "a lease to wait",
+  );
+  await revokeApiKey(node.security, theNode, one.keyId);
+  using settles = spyOn(await node.node.broker.shares(), "settle");
+  await write("sieve", "after");
+  const settled = () => settles.mock.calls.findLast(([{ groupId }]) => groupId === "sieve");
+  await until(() => settled() !== undefined, "the driver to have had it");
+  expect(settled()![0].settlements).toMatchObject([{ type: "return" }]);
+});
 
 test("deliveries that wait for the owner's quota go on when it is removed", async () => {
   await limit("debtor", 0.000_1);
