@@ -97,8 +97,8 @@ export class PeerSide {
   #handover: AuthorityHandover | null = null;
   #closed = false;
   #owner: Owner | null = null;
-  /** Its start may last until an unknown member has been heard. Not so a refused folder's, nor that of one that decides alone:
-   *  no warning marks that one's replica, so it would vote and follow before it is refused (#onSender()). */
+  /** Its start may last until an unknown member has been heard. Not so a refused folder's, nor that of one that decides alone
+   *  or is about to: no warning marks that one's replica, so it would vote and follow before it is refused (#onSender()). */
   #startsAmongOthers = false;
   #removed = false;
   /** Why peers refuse this node, by peer; of those that it has not reached since. */
@@ -197,7 +197,8 @@ export class PeerSide {
       void this.founding.refuted.then((why) => this.refuseFolder(why));
     }
     const metadata = host.stored(controllerLogId);
-    this.#startsAmongOthers = metadata === null || asSoleVoter(metadata, this.#nodeId) === null;
+    this.#startsAmongOthers =
+      metadata === null ? this.founding === null : asSoleVoter(metadata, this.#nodeId) === null;
     this.list.open(peers);
   }
 

@@ -1,6 +1,7 @@
 // A restored node that knows none of the members that run.
 
 import { expect, test } from "bun:test";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { nodeOf } from "../../src/consensus/identity.ts";
 import { Fault } from "../../src/errors.ts";
@@ -56,6 +57,24 @@ test("a copy that decides alone is refused, and gives no vote, when a later memb
   site.run(6_000);
   expect(first.failure?.message).toContain("this folder does not know it");
   expect(nodeOf(first.replicas()[0].hardState.vote)).toBe(1);
+}, 60_000);
+
+test("so is a copy of the first node from before it had metadata, however slow its start", () => {
+  using site = new Site(7);
+  const first = site.add();
+  while (!existsSync(join(site.dir, "1", "identity.json"))) site.run(0.1);
+  first.backUp();
+  const copy = first.copies.at(-1)!;
+  site.run(1_000);
+  site.add();
+  site.add();
+  site.run(3_000);
+  first.replaceFolder(copy);
+  expect(first.replicas()).toEqual([]);
+  first.diskDelayMs = 1_500;
+  first.start();
+  site.waitFor(() => first.failure !== null, 60_000);
+  expect(first.failure?.message).toContain("this folder knows of no other node");
 }, 60_000);
 
 test("a refused folder takes no introduction while it listens", () => {

@@ -52,6 +52,8 @@ export class Machine {
   readonly clock = { offsetMs: 0, rate: 1 };
   /** How long it goes on running when it has asked for a restart. */
   stopMs = 20;
+  /** Added to all that its disk does. */
+  diskDelayMs = 0;
   /** Null while it is down or starting. */
   broker: LocalBroker | null = null;
   /** For HTTP, without a socket. Null while it is down or starting. */
@@ -279,7 +281,7 @@ export class Machine {
     const delay = (verb: StoreVerb) => {
       if (this.#isInspected) return Promise.resolve();
       this.readErrors.meet(verb, { isStarting: this.broker === null });
-      return this.#site.time.sleep(random() * msMax);
+      return this.#site.time.sleep(this.diskDelayMs + random() * msMax);
     };
     return new SimulatedStore({ random, delay });
   }
