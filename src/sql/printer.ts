@@ -4,6 +4,7 @@ import { reservedWords } from "./cursor.ts";
 import { unitMs } from "./query-grammar.ts";
 import type {
   Call,
+  ColumnReference,
   ColumnSyntax,
   CreateAs,
   CreateSource,
@@ -456,4 +457,9 @@ function leaf(e: Leaf): string {
     default:
       return e.text;
   }
+}
+
+/** The end of a message about `a.b`, where `a` is a column. */
+export function arrowHint({ source = "", name }: ColumnReference): string {
+  return `. For a field of a STRUCT, write ${printName(source)}->${printName(name)}`;
 }

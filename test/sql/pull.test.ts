@@ -171,6 +171,10 @@ describe("a pull query", () => {
     ["SELECT `_row` FROM orders", "unknown_column"],
     ["SELECT load_extension('x') FROM orders", "unknown_function"],
     ["SELECT id FROM orders, many", "unknown_column"],
+    [
+      "SELECT text.n FROM wide",
+      "unknown_column: Column TEXT.N cannot be resolved: there are ID, TEXT. For a field of a STRUCT, write TEXT->N",
+    ],
     ["SELECT 1 FROM orders a JOIN many b ON b.id = c.id JOIN many c ON true", "unknown_column"],
     ["SELECT customer, COUNT(*) FROM orders", "invalid_statement"],
     ["SELECT (SELECT id FROM many) FROM orders", "invalid_value"],

@@ -2,7 +2,7 @@
 
 import { pseudoColumns, windowBounds } from "../catalogue.ts";
 import { fail } from "../errors.ts";
-import { printExpression, printName, printSomeNames } from "../printer.ts";
+import { arrowHint, printExpression, printName, printSomeNames } from "../printer.ts";
 import type { ColumnReference, Expression } from "../syntax.ts";
 import { rewrite } from "../walk.ts";
 import { column, type Step } from "./steps.ts";
@@ -84,7 +84,8 @@ export class Names {
       }
       if (node.kind !== "column") return undefined;
       if (node.source === undefined && known.variables.includes(node.name)) return node;
-      if (node.source !== undefined) this.input(node.source);
+      if (node.source !== undefined)
+        this.input(node.source, this.#owners.has(node.source) ? arrowHint(node) : "");
       const isMade =
         known.made.includes(node.name) && (node.source === undefined || this.inputs.length === 1);
       return isMade ? column(node.name) : this.#owned(node);
@@ -109,10 +110,13 @@ export class Names {
     );
   }
 
-  input(alias: string): Input {
+  input(alias: string, hint = ""): Input {
     return (
       this.inputs.find((input) => input.alias === alias) ??
-      fail("unknown_source", `${printName(alias)} is not the name of a stream or table in FROM`)
+      fail(
+        "unknown_source",
+        `${printName(alias)} is not the name of a stream or table in FROM${hint}`,
+      )
     );
   }
 

@@ -6,7 +6,7 @@ import type { ViewTable } from "../../views/table.ts";
 import { typeOfColumn } from "../cells.ts";
 import type { Slot } from "../compile.ts";
 import { fail } from "../errors.ts";
-import { printExpression, printName, printSomeNames } from "../printer.ts";
+import { arrowHint, printExpression, printName, printSomeNames } from "../printer.ts";
 import type { ColumnReference } from "../syntax.ts";
 import type { Column, Row, Value } from "../types.ts";
 
@@ -112,9 +112,10 @@ export class Frame {
     if (found === undefined && this.#outer !== undefined) return this.#outerSlot(node);
     if (found === undefined) {
       const there = this.inputs.flatMap(({ columns }) => columns.map(({ name }) => name));
+      const isField = node.source !== undefined && there.includes(node.source);
       fail(
         "unknown_column",
-        `Column ${printExpression(node)} cannot be resolved: there are ${printSomeNames(there)}`,
+        `Column ${printExpression(node)} cannot be resolved: there are ${printSomeNames(there)}${isField ? arrowHint(node) : ""}`,
       );
     }
     const { input, at } = found;
