@@ -60,7 +60,7 @@ test("a row that names an impossible topic is one that cannot be stored", async 
     "transforms.u.route.by.field": "to",
   };
   const tolerant = { "errors.tolerance": "all" };
-  expect(await failureOf(client, routing)).toContain("set errors.tolerance=all");
+  expect(await failureOf(client, routing)).toMatch(/is mended.*set errors\.tolerance=all/);
   expect(await failureOf(client, { ...routing, ...tolerant })).toContain("Its server has gone");
   expect(await broker.read("out")).toHaveLength(1);
   expect(await broker.read("a_b")).toHaveLength(1);

@@ -1,5 +1,7 @@
 // The kind of job "connector": its tasks, and the questions that need a connector's code, which never runs in the node itself.
 
+import { RivuletError } from "../../../edge/client/client.ts";
+import { anonymous } from "../../authorize.ts";
 import { Fault } from "../../errors.ts";
 import type { Task, TaskContext } from "../../jobs/task.ts";
 import { parseConfig } from "../config.ts";
@@ -13,6 +15,8 @@ import { Progress } from "./progress.ts";
 import { reveal } from "./secrets.ts";
 import { SinkSession } from "./sink-task.ts";
 import { SourceSession } from "./source-task.ts";
+
+const keyless = `The connector was saved without a key, so it runs as ${anonymous.principal}, who lacks a right. To give it yours, save it again: by "rivulet connect create", or in the console`;
 
 export async function run(task: Task<ConnectorSpec>): Promise<void> {
   const { spec, index } = task;
@@ -28,7 +32,13 @@ export async function run(task: Task<ConnectorSpec>): Promise<void> {
       ? new SourceSession(task, { ...instance, module }, progress)
       : new SinkSession(task, { ...instance, module }, progress);
   await inSessions(task, () => session().run()).catch((thrown: unknown) => {
-    throw redacted(thrown, instance.redact);
+    // The door's advice, to send a header, is of no use to a task.
+    const lacksKey =
+      spec.principal === anonymous.principal &&
+      thrown instanceof RivuletError &&
+      thrown.code === "authentication_failed";
+    const told = lacksKey ? new Fault("authentication_failed", keyless, { cause: thrown }) : thrown;
+    throw redacted(told, instance.redact);
   });
 }
 

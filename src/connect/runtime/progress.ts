@@ -7,6 +7,8 @@ import type { Instance } from "./instance.ts";
 import { isDataError } from "./pipeline.ts";
 
 const topicsShownMax = 1_000;
+const advice =
+  "The task tries it again, and goes on once the cause is mended. Only if all such records may be left out, set errors.tolerance=all";
 
 /** Counted since the task's Worker began. */
 export class Progress {
@@ -40,8 +42,7 @@ export class Progress {
   skip(thrown: unknown, which: string): asserts thrown is Error {
     if (!isDataError(thrown)) throw thrown;
     const message = `Record ${which}: ${thrown.message}`;
-    if (this.#settings["errors.tolerance"] === "none")
-      throw new DataError(`${message}. To pass over such records, set errors.tolerance=all`);
+    if (this.#settings["errors.tolerance"] === "none") throw new DataError(`${message}. ${advice}`);
     this.#skipped += 1;
     this.#context.report({ skipped: this.#skipped });
     if (this.#settings["errors.log.enable"]) this.#context.log("warn", message);
