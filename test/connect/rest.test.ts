@@ -160,6 +160,25 @@ test.concurrent("a preview shows records behind their transforms, and writes not
   expect((await ask("GET /v1/topics/seen")).status).toBe(404);
 });
 
+test.concurrent(
+  "a preview warns of what the converters refuse, and registers no schema",
+  async () => {
+    const config = { "connector.class": "datagen", topic: "tried", "value.converter": "avro" };
+    const warnings = async (more: object) =>
+      (await ask("POST /v1/connectors/preview", { config: { ...config, ...more } })).json[
+        "warnings"
+      ];
+    expect(await warnings({})).toEqual([]);
+    expect(await warnings({ "value.converter.auto.register.schemas": "false" })).toEqual([
+      expect.stringContaining("The registry answers 404"),
+    ]);
+    const renamed = { "transforms.t.type": "HoistField$Value", "transforms.t.field": "a b" };
+    expect(await warnings({ transforms: "t", ...renamed })).toEqual([
+      expect.stringContaining("A task could not write this to tried"),
+    ]);
+  },
+);
+
 test.concurrent("settings below a name that no list has are warned of", async () => {
   const listed = {
     transforms: "wrap",

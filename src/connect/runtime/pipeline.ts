@@ -36,7 +36,10 @@ export class Pipeline {
   readonly #parts: Parts;
 
   /** Throws ConfigError. */
-  static async open(raw: RawConfig, given: ChainContext & { readonly client: Client }) {
+  static async open(
+    raw: RawConfig,
+    given: ChainContext & { readonly client: Pick<Client, "fetch"> },
+  ) {
     const registry: AskRegistry = (path, init) =>
       given.client.fetch(`/compat/registry${path}`, init as FetchOptions);
     const context = { registry, warn: given.warn };

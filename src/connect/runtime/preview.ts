@@ -1,5 +1,6 @@
 // The first records that a connector would write, behind its transforms and as plain JSON. Nothing is written or committed.
 
+import type { Client } from "../../../edge/client/client.ts";
 import type { TaskContext } from "../../jobs/task.ts";
 import { topicNameFault } from "../../legal-topic-name.ts";
 import { parseConfig, type RawConfig } from "../config.ts";
@@ -20,6 +21,7 @@ const waitMs = { first: 10_000, further: 1_000 } as const;
 export async function preview(instance: Instance, host: TaskContext): Promise<PreviewRecord[]> {
   const { module, pipeline } = instance;
   const plain = await Pipeline.open(decimalFormats(instance), host);
+  const rehearse = await rehearsal(instance, host);
   const over = new AbortController();
   const shown: PreviewRecord[] = [];
   let dropped = 0;
@@ -43,6 +45,7 @@ export async function preview(instance: Instance, host: TaskContext): Promise<Pr
       }
       const fault = module.type === "source" ? topicNameFault(record.topic) : null;
       if (fault !== null) throw new Error(`Cannot name a topic so: ${fault}`);
+      await rehearse(record);
       if (shown.push(await show(plain, record)) === recordsMax) return over.abort();
       timer.cancel();
       timer = host.world.setTimer(waitMs.further, late.resolve);
@@ -52,6 +55,24 @@ export async function preview(instance: Instance, host: TaskContext): Promise<Pr
   if (shown.length === 0 && dropped > 0)
     instance.context.warn("preview", `The transforms have dropped every record (${dropped})`);
   return shown;
+}
+
+/** Warns of a record that a source's own converters refuse. The registry is asked all but to take a new schema. */
+async function rehearsal({ module, raw, context }: Instance, { client }: TaskContext) {
+  const fetch: Client["fetch"] = async (path, init) =>
+    init?.method === "POST" && path.includes("/versions?")
+      ? Response.json({ id: 0 })
+      : await client.fetch(path, init);
+  const converters = Object.entries(raw).filter(([name]) => /^\w+\.converter\b/.test(name));
+  const own = await Pipeline.open(Object.fromEntries(converters), { client: { fetch } });
+  return async (record: ConnectRecord): Promise<void> => {
+    try {
+      if (module.type === "source") await own.encode(record);
+    } catch (thrown) {
+      const why = (thrown as Error).message;
+      context.warn("converters", `A task could not write this to ${record.topic}: ${why}`);
+    }
+  };
 }
 
 /** Numbers, unless the topic will hold base64: that is what a preview must not hide. */
