@@ -42,6 +42,17 @@ interface Parts {
 const loggedMax = 3;
 const commitMsMax = 8_000;
 const slowBytesPerMs = 100;
+/** Of a repartition topic. By a node's defaults its records could be deleted unread, or lose the times that order them. */
+const keepingAll = {
+  "cleanup.policy": "delete",
+  "retention.ms": "-1",
+  "retention.bytes": "-1",
+  "message.timestamp.type": "CreateTime",
+};
+const anyTime = {
+  "message.timestamp.before.max.ms": Number.MAX_SAFE_INTEGER,
+  "message.timestamp.after.max.ms": Number.MAX_SAFE_INTEGER,
+};
 
 export function shapeOf({ graph, layouts, shards }: Task): Shape {
   return {
@@ -130,13 +141,11 @@ export class Ownership {
     if (onError === "dead-letter")
       await topicOrNew(client, names.deadLetters, { configs: large, inputs, signal });
     const topics = shards === 1 ? [] : graph.repartitions.map(names.repartition);
-    const configs = {
-      ...large,
-      "retention.ms": -1,
-      "message.timestamp.after.max.ms": Number.MAX_SAFE_INTEGER,
-    };
-    for (const topic of topics)
-      await topicOrNew(client, topic, { partitions: shards, configs, inputs, signal });
+    const configs = { ...large, ...keepingAll, ...anyTime };
+    for (const name of topics) {
+      const topic = await topicOrNew(client, name, { partitions: shards, configs, inputs, signal });
+      this.#task.warn(`configs ${name}`, riskOf(topic));
+    }
     return topics;
   }
 
@@ -341,4 +350,13 @@ export class Ownership {
     );
     this.#task.report?.({ shard: this.#task.shard, ...this.#counts, lag });
   }
+}
+
+/** Of a repartition topic that an older build or a person has made. */
+function riskOf({ name, configs }: Topic): string | null {
+  const sets = Object.entries(keepingAll)
+    .filter(([config, wanted]) => (configs[config] ?? wanted) !== wanted)
+    .map(([config, wanted]) => `--set ${config}=${wanted}`);
+  if (sets.length === 0) return null;
+  return `Records between shards may be lost or reordered. Run: rivulet topics alter ${name} ${sets.join(" ")}`;
 }
