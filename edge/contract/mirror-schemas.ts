@@ -16,7 +16,7 @@ const acls: Schema = { type: "boolean", description: "ACLs are copied; the defau
 const completeAt: Schema = {
   type: ["integer", "null"],
   description:
-    "The topics that are mirrored here have all that was readable at the source then; ms since the Unix epoch",
+    "The topics that are mirrored here have all that the source had acknowledged then; ms since the Unix epoch",
 };
 const groupsAhead = listOf(
   answer({

@@ -40,7 +40,10 @@ const sourceTopic = shape({
   /** null: the source owns it. */
   other: nullable(cluster),
   history: list(shape({ epoch: count, clusterId: short, offsets: list(count, 10_000) }), 8),
+  /** Last stable offsets: so far a copy can get. */
   ends: nullable(list(count)),
+  /** Acknowledged records may wait behind an open transaction. Older versions do not tell them. */
+  highWatermarks: optional(list(count)),
 });
 /** One of the last records of a copy (divergence.ts). */
 const sample = nullable(shape({ offset: count, timestamp: number }));

@@ -128,9 +128,16 @@ export async function endsOf({ broker }: MirrorParts, name: string): Promise<num
 
 /** endsOf() for who asks about many topics: each that is offline would hold up the others for ten seconds. */
 export async function endsIfOnline(parts: MirrorParts, name: string): Promise<number[] | null> {
+  return (await boundsIfOnline(parts, name))?.map((one) => one.lastStableOffset) ?? null;
+}
+
+/** The same for all bounds. */
+export async function boundsIfOnline(parts: MirrorParts, name: string) {
   const { controller, records } = parts.broker;
   const assignments = controller.state.topic(name)?.assignments ?? [];
   // Each is asked, for that begins the search for its leader.
   const offline = assignments.filter((_, partition) => records.isOffline(name, partition));
-  return offline.length > 0 ? null : await endsOf(parts, name);
+  if (offline.length > 0) return null;
+  const bounds = await records.currentBounds(name);
+  return "ok" in bounds ? null : bounds;
 }

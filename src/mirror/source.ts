@@ -28,9 +28,9 @@ import { isSameTakeover } from "./history.ts";
 import { noPage, readPages } from "./pages.ts";
 import type { Answer, Page, Position, Question } from "./protocol.ts";
 import {
+  boundsIfOnline,
   changeOwner,
   clusterIdOf,
-  endsIfOnline,
   inOrder,
   mapBounded,
   ownerOf,
@@ -75,6 +75,7 @@ export async function describe(
   const topics = await mapBounded(await matching(asked, question.topics), async (topic) => {
     const { name, assignments } = topic;
     const { originId, other, history } = ownerOf(asked, topic);
+    const bounds = await boundsIfOnline(asked, name);
     return {
       name,
       originId,
@@ -82,7 +83,8 @@ export async function describe(
       configs: mirroredConfigsOf(asked, topic),
       other,
       history,
-      ends: await endsIfOnline(asked, name),
+      ends: bounds?.map((one) => one.lastStableOffset) ?? null,
+      highWatermarks: bounds?.map((one) => one.highWatermark),
     };
   });
   return { clusterId: clusterIdOf(asked), topics };

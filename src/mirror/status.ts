@@ -44,7 +44,7 @@ export function topicStatuses(parts: MirrorParts, mirror: string, told: readonly
     const ends = source?.originId === originId ? source.ends : null;
     const own = await endsIfOnline(parts, topic.name);
     const isKnown = own && ends && other && isCompared(topic.owner!) && !hasJumped(own, ends);
-    const lag = isKnown ? lagOf(own, { ends }) : null;
+    const lag = isKnown ? lagOf(own, { ends: source!.highWatermarks ?? ends }) : null;
     return { topic: topic.name, state: stateOf(topic), ownerEpoch: epoch, lag, endOffsets: own };
   });
 }

@@ -114,8 +114,10 @@ export class Supervisor {
     const topics = told.topics.filter(
       ({ name, history }) => this.#matches(name) && history.length > 0,
     );
+    // To have everything is to have what waits behind an open transaction too.
+    const written = topics.map((one) => ({ ...one, ends: one.highWatermarks ?? one.ends }));
     const copies = new Map<string, Copy>();
-    this.#noteNewCopies(topics);
+    this.#noteNewCopies(written);
     await mapBounded(topics, (source) =>
       this.#attempt(source.name, async () => {
         const copy = await this.#step(source);
@@ -123,12 +125,12 @@ export class Supervisor {
       }),
     );
     this.#copies = copies;
-    this.#noteNewCopies(topics);
+    this.#noteNewCopies(written);
     const names = new Set(topics.map(({ name }) => name));
     this.#missing = topicsOf(link, mirror.name)
       .filter((topic) => isMirrored(topic) && !names.has(topic.name))
       .map(({ name }) => name);
-    if (await this.#areDeleted(this.#missing)) this.#noteProgress({ at, topics }, copies);
+    if (await this.#areDeleted(this.#missing)) this.#noteProgress({ at, topics: written }, copies);
     await this.#copyClients(copies);
     const due = [...copies.values()].filter(({ isDue }) => isDue && this.#clients?.isWhole);
     // Whoever sees a topic owned here must also see which groups were left ahead.

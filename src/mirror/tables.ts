@@ -57,7 +57,7 @@ export interface Stall {
 }
 
 export interface Report {
-  /** All that was readable at the source then is here; ms since the epoch, null: that was never so. */
+  /** All that the source had acknowledged then is here; ms since the epoch, null: that was never so. */
   readonly completeAt: number | null;
   readonly problems: readonly Problem[];
   /** Of groups that are further here, or have members and no offset: for a promotion, which cannot ask. Since level 4. */

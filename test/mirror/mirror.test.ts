@@ -339,7 +339,14 @@ test("a node that is late to follow the new owner takes what was copied since fo
     new AbortController().signal,
   );
   const link = { ...partsOf(a), mirror, remote };
-  const source = { ...b.owner!, name: "t", partitions: 2, configs: [], ends: null };
+  const source = {
+    ...b.owner!,
+    name: "t",
+    partitions: 2,
+    configs: [],
+    ends: null,
+    highWatermarks: undefined,
+  };
   await world.until(follow(link, released, source).catch(String));
   expect(a.broker.topics.named("t.diverged-1")).toBeNull();
 });

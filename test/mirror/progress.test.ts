@@ -7,7 +7,7 @@ import { appendPage } from "../../src/mirror/pages.ts";
 import { changeOwner, logOf } from "../../src/mirror/site.ts";
 import { sleep } from "../../src/world.ts";
 import { produce } from "../broker/requests.ts";
-import { keyedBatch } from "./sites.ts";
+import { beginTransaction, keyedBatch } from "./sites.ts";
 import { mirrored, partsOf, stateOf, switchTo, write } from "./two-sites.ts";
 
 setDefaultTimeout(120_000);
@@ -152,4 +152,24 @@ test("a mirror claims nothing while the copy of an old topic that it may read at
   sites.lostVerb = "";
   await world.run(30_000);
   expect(b.mirrors.list()[0].completeAt).not.toBeNull();
+});
+
+test("a mirror claims no records that wait behind an open transaction, until it has them", async () => {
+  const { sites, world, a, b } = await mirrored();
+  const atCut = async () => {
+    await world.run(1_500);
+    const { topics } = await world.until(b.mirrors.status("m"));
+    sites.lostVerb = "describe";
+    await world.run(1_500);
+    sites.lostVerb = "";
+    return { lag: topics[0].lag, hasAll: b.mirrors.list()[0].completeAt! > writtenAt };
+  };
+  const { end } = await world.until(beginTransaction(a.broker, "open"));
+  await world.run(1);
+  const writtenAt = world.now();
+  await write(a, "c");
+  expect(await atCut()).toEqual({ lag: 2, hasAll: false });
+  await world.until(end("abort"));
+  await world.run(2_000);
+  expect(await atCut()).toEqual({ lag: 0, hasAll: true });
 });
