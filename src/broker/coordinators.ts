@@ -214,9 +214,10 @@ export function partitionOfKey({ partitions }: Topic, key: string): number {
 function ask(log: PartitionLog, request: GroupRequest, where: Where) {
   const question = { request, changesNothing: questions.has(request.kind) };
   const asking = askCoordinator(log, question, where);
-  if (where !== "here" || request.kind !== "fetchOffsets" || request.topics === null) return asking;
+  if (where !== "here" || request.kind !== "fetchOffsets") return asking;
   // librdkafka does not repeat an OffsetFetch after NOT_COORDINATOR, and never reads those partitions. It would after
-  // COORDINATOR_LOAD_IN_PROGRESS, but that keeps every client at a node that is cut off.
+  // COORDINATOR_LOAD_IN_PROGRESS, but that keeps every client at a node that is cut off. Its admin client, which may
+  // ask for all partitions, crashes at NOT_COORDINATOR (its issue 5040).
   return asking.then(async (own) => {
     if (own.ok || own.code !== "not_leader_or_follower") return own;
     const passedOn = { ...question, request: { ...request, isPassedOn: true } };

@@ -57,7 +57,7 @@ test("any node takes a group's request; with `here` only its coordinator does, a
   }
   const told = await cluster.until(Promise.all(groups.map((one) => one.coordinatorOf("billing"))));
   const answers = await cluster.until(
-    Promise.all(groups.map((one) => one.ask(fetch("billing"), here))),
+    Promise.all(groups.map((one) => one.ask(commit("billing", 4), here))),
   );
   const coordinators = all.filter((_, i) => answers[i].ok);
   expect(told).toEqual(all.map(() => ({ ok: true, nodeId: coordinators[0] })));

@@ -46,6 +46,8 @@ test("any node tells a consumer its offsets, but one that is cut off sends it aw
   expect(await near.ask(commit)).toMatchObject({ topics: [{ partitions: [{ errorCode: 0 }] }] });
   expect(await far.ask(commit)).toMatchObject({ topics: [{ partitions: [{ errorCode: 16 }] }] });
   expect(await far.ask(fetch)).toMatchObject({ errorCode: 0, topics: [{ partitions }] });
+  const all = { ...fetch, body: { groupId: "g", topics: null } };
+  expect(await far.ask(all)).toMatchObject({ errorCode: 0, topics: [{ partitions }] });
   cluster.isolate(other);
   expect(await far.ask(fetch)).toMatchObject({ errorCode: 16 });
 });
