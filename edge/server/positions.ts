@@ -196,7 +196,7 @@ export async function offsetsAt(
 ): Promise<readonly Position[] | Refusal> {
   const timestamp = parseTime(text);
   if (timestamp === null)
-    return invalid(`timestamp must be ms or RFC 3339, got "${text.slice(0, 80)}"`);
+    return invalid(`timestamp must be ms or RFC 3339, from 1970 on, got "${text.slice(0, 80)}"`);
   const at = { timestamp };
   const wanted = chosen.map(({ partition }) => ({ topic, partition, at }));
   // All who search one topic share a place in the round.

@@ -341,7 +341,7 @@ async function listOffsets(call: RouteContext<typeof offsetsFields>): Promise<Ht
   const text = call.query.at ?? "";
   const timestamp = parseTime(text);
   if (timestamp === null && text !== "earliest" && text !== "latest") {
-    const detail = "at must be earliest, latest, ms since the epoch or RFC 3339";
+    const detail = "at must be earliest, latest, or a time from 1970 on, as ms or RFC 3339";
     return call.refuse(refuse("invalid_request", detail));
   }
   const at: OffsetSpec = timestamp === null ? (text as "earliest" | "latest") : { timestamp };
