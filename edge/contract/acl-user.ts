@@ -4,10 +4,18 @@
 const looksLikePattern = (name: string): boolean =>
   !name.includes("=") && /^\*.|.\*(@|$)/.test(name);
 
-/** Taken for a user's name, a denial for a group or a pattern would protect nothing. Null: it is neither. */
+/** A certificate's subject has commas too, and "User:" before the whole says that it is one name. */
+const looksLikeList = (typed: string): boolean =>
+  typed.includes(",") && !typed.includes("=") && typed.lastIndexOf("User:") !== 0;
+
+/** Taken for a user's name, a denial for a group, a list or a pattern would protect nothing. Null: it is a name. */
 export function aclUserFault(typed: string): string | null {
   if (/^group:/i.test(typed))
     return `There are no groups of users: add the ACL for each user. For a user called ${typed}, give User:${typed}`;
+  if (looksLikeList(typed))
+    return `An ACL has one user: add it for each. A single name with a comma needs "User:" before it`;
+  if (/^user:/i.test(typed) && !typed.startsWith("User:"))
+    return `The prefix must be "User:", or left out. For a user called ${typed}, give User:${typed}`;
   if (looksLikePattern(typed.replace(/^User:/, "")))
     return `There are no patterns of users, such as ${typed}: add the ACL for each user, or for * alone`;
   return null;

@@ -193,12 +193,16 @@ test("access: no ACL is added for a group or a pattern of users", async () => {
     ["Group:ops", "no groups of users", false],
     ["User:Group:ops", "is denied", true],
     ["*@corp", "no patterns of users", false],
+    ["ann, bob", "has one user", false],
     ["*", "is denied", true],
   ] as const) {
     await admin.enter({ User, Permission: "deny", Name: "orders" });
     await admin.sees(".effect", effect);
     expect(await admin.page.getByRole("button", { name: "Add ACL" }).isEnabled()).toBe(isOffered);
   }
+  await admin.enter({ "From address": " 10.0.0.1 " });
+  await admin.click("Add ACL");
+  await admin.sees("tbody", "from 10.0.0.1");
 });
 
 test("access: a phone shows that a key has expired", async () => {

@@ -120,6 +120,7 @@ function AddAcl() {
     ...patternOf(resourceName(fields)),
     ...(isCluster && { patternType: "literal", name: "kafka-cluster" }),
     principal: `User:${userName(user.trim())}`,
+    host: fields.host.trim(),
     operation: possible.includes(fields.operation) ? fields.operation : possible[0],
   };
   const fault =
