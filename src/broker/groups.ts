@@ -27,7 +27,7 @@ export type Scope = Where | "own";
 
 export interface GroupVerbs {
   /** "here": answers for what this node coordinates, and refuses the rest with `not_coordinator`; only a question
-   *  for the offsets of named partitions is passed on. A JoinGroup or SyncGroup waits for its group.
+   *  for committed offsets is passed on. A JoinGroup or SyncGroup waits for its group.
    *  Bytes in the request are the callee's from now on. */
   ask<K extends RequestKind>(
     request: RequestOf<K>,
