@@ -78,11 +78,12 @@ export class Ledger {
       const [newest] = copies.toSorted(
         (a, b) => b.configuration.index - a.configuration.index || b.lastIndex - a.lastIndex,
       );
-      const voters = votersOf(newest.configuration.state);
+      const surviving = copies.filter((copy) => others.includes(copy));
+      const voters = committedVoters(newest, surviving);
       const voting = copies.filter(({ raftId }) => voters.includes(raftId));
       const left = voting.filter((copy) => others.includes(copy));
       if (left.length * 2 <= voters.length) this.sturdy.delete(logId);
-      const isSame = (copy: (typeof copies)[number]): boolean =>
+      const isSame = (copy: Copy): boolean =>
         copy.logId === logId && copy.raftId === voters[0] && copy.recovery === newest.recovery;
       const { nextOffset, lastTerm } = endOf(
         voters.length === 1 ? [...left, ...restored.filter(isSame)] : left,
@@ -94,7 +95,7 @@ export class Ledger {
   }
 
   /** A log that has lost its end since the copy was made went on from there with other records: what the copy has behind is not those. */
-  #restoredOn(machine: Machine): ReturnType<typeof copiesOn> {
+  #restoredOn(machine: Machine): Copy[] {
     return copiesOn(machine).map((copy) => {
       const forks = this.#losses
         .filter(({ logId, at }) => logId === copy.logId && at >= machine.copiedAt)
@@ -140,8 +141,23 @@ function copiesOn(machine: Machine) {
   });
 }
 
+type Copy = ReturnType<typeof copiesOn>[number];
+
+/** A sole voter's change to two is not committed before the second has it, and is destroyed with the first one's disk. */
+function committedVoters(newest: Copy, surviving: readonly Copy[]): readonly number[] {
+  const voters = votersOf(newest.configuration.state);
+  const isUnheard =
+    voters.length === 2 &&
+    surviving.some(({ raftId }) => voters.includes(raftId)) &&
+    surviving.every(({ raftId, configuration }) => {
+      const known = votersOf(configuration.state);
+      return raftId !== newest.raftId && known.length === 1 && known[0] === newest.raftId;
+    });
+  return isUnheard ? [newest.raftId] : voters;
+}
+
 /** Of the copy that would win an election. */
-function endOf(copies: ReturnType<typeof copiesOn>) {
+function endOf(copies: readonly Copy[]) {
   const sorted = copies.toSorted((a, b) => a.lastTerm - b.lastTerm || a.lastIndex - b.lastIndex);
   return sorted.at(-1) ?? { nextOffset: 0, lastTerm: 0 };
 }
