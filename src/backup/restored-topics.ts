@@ -17,7 +17,8 @@ import {
 import { effective, settingsOf } from "../cluster/topic-settings.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, granted } from "../errors.ts";
-import { keepingAll, takeOver } from "../mirror/ownership.ts";
+import { takeOver } from "../mirror/ownership.ts";
+import { keepingAll } from "../own-configs.ts";
 import { changeOwner, logOf, mapBounded, setSeals } from "../mirror/site.ts";
 import type { Asked } from "../mirror/source.ts";
 import type { Answer, Question, RestoredTopic } from "./protocol.ts";

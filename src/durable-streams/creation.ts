@@ -7,6 +7,7 @@
 
 import { appendMs } from "../broker/conditional-append.ts";
 import { granted } from "../errors.ts";
+import { keepingAll } from "../own-configs.ts";
 import { sleep } from "../world.ts";
 import { rows, type Fork, type Stream } from "./catalog-table.ts";
 import { deadlineOf } from "./lifetimes.ts";
@@ -27,9 +28,7 @@ export interface Wish extends Pick<Stream, "path" | "ttlSeconds" | "expiresAt"> 
 type Parts = StreamParts & { readonly streams: Streams };
 
 const topicConfigs: Readonly<Record<string, string>> = {
-  "cleanup.policy": "delete",
-  "retention.ms": "-1",
-  "retention.bytes": "-1",
+  ...keepingAll,
   "max.message.bytes": String(streamLimits.batchBytesMax),
 };
 

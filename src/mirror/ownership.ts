@@ -17,6 +17,7 @@ import { chosenFactor } from "../cluster/layout.ts";
 import type { TopicOwner } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, granted } from "../errors.ts";
+import { keepingAll } from "../own-configs.ts";
 import { extendDenials } from "./acls.ts";
 import type { Span } from "./fingerprints.ts";
 import { withTakeover } from "./history.ts";
@@ -26,13 +27,6 @@ import type { Remote } from "./remote.ts";
 import { changeOwner, clusterIdOf, logOf, ownerOf, setSeals, type MirrorParts } from "./site.ts";
 import type { Mirror } from "./tables.ts";
 import { tailsOf } from "./tails.ts";
-
-/** Configs under which nothing expires or is compacted. */
-export const keepingAll = {
-  "cleanup.policy": "delete",
-  "retention.ms": "-1",
-  "retention.bytes": "-1",
-};
 
 /** One mirror at one node. */
 export interface Link extends MirrorParts {

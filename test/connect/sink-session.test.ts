@@ -51,16 +51,16 @@ const ask = (verb: string, of: object) =>
 const warnings: (string | null)[] = [];
 
 /** Copies the topic `name` until the group's offsets add up to `sum`. */
-async function copy(name: string, sum: number, retryEnds?: number[]): Promise<void> {
+async function copy(name: string, sum: number, retryEnds?: number[], at = client): Promise<void> {
   const over = new AbortController();
   const running = run({
-    client,
+    client: at,
     index: 0,
     spec: { name, tasks: 1, config: specOf(name, retryEnds) },
     folders,
     world: { ...systemWorld, setTimer },
     signal: over.signal,
-    raiseFence: () => client.raiseFence(name),
+    raiseFence: () => at.raiseFence(name),
     mayGoOn: async () => true,
     answer() {},
     log() {},
@@ -68,7 +68,7 @@ async function copy(name: string, sum: number, retryEnds?: number[]): Promise<vo
     report() {},
   } as unknown as Task<ConnectorSpec>);
   const reached = eventually(
-    () => groupOffsets(client, name),
+    () => groupOffsets(at, name),
     (all) => all.reduce((total, { offset }) => total + offset, 0) === sum,
   );
   await Promise.all([running, reached.finally(() => over.abort())]);
@@ -95,6 +95,24 @@ test("later tasks renew the offset behind retried letters, which would else expi
   expect(commits.mock.calls.flatMap(([, how]) => how?.offsets?.offsets)).toContainEqual(
     expect.objectContaining({ topic: "kept-dead", offset: 1 }),
   );
+});
+
+test.each([
+  ["log.cleanup.policy", "compact"],
+  ["log.message.timestamp.type", "LogAppendTime"],
+  ["log.message.timestamp.before.max.ms", "60000"],
+])("a dead letter needs no key and keeps its time at a node with %s=%s", async (name, value) => {
+  await using node = await startBroker({ settings: { [name]: value } });
+  const configs = {
+    "cleanup.policy": "delete",
+    "message.timestamp.type": "CreateTime",
+    "message.timestamp.before.max.ms": 86_400_000,
+  };
+  await node.createTopic("late", { configs });
+  const timestamp = Date.now() - 3_600_000;
+  await node.send("late", { value: "{no json", timestamp });
+  await copy("late", 1, undefined, connect(node.url));
+  expect(await node.waitFor("late-dead", 1)).toMatchObject([{ timestamp }]);
 });
 
 test("a target that is away as the task begins is waited for", async () => {

@@ -11,6 +11,7 @@ import { regionOf } from "../../cluster/regions.ts";
 import { withLeaving } from "../../cluster/topic-state.ts";
 import { checkPlaced, derivedConfigs, restrictionOf } from "../../derived-placement.ts";
 import { granted } from "../../errors.ts";
+import { deadLetterConfigs } from "../../own-configs.ts";
 import { batchBytes, type NewRecord } from "../../records/batch-builder.ts";
 import { batchHeaderBytes, nextOffsetAt } from "../../records/batch-layout.ts";
 import { letterHeaders } from "../../records/letter-headers.ts";
@@ -82,7 +83,8 @@ async function targetOf(parts: LetterParts, origin: Origin): Promise<TopicView> 
   if ("ok" in found && found.code === "unknown_topic_or_partition") {
     const begun = [...(await begunTopics(parts, origin.groupId))];
     const inputs = begun.flatMap((topicId) => topics.byId(topicId) ?? []).map(inputOf);
-    found = await admin.forWrite(origin.target, true, derivedConfigs(origin.target, inputs));
+    const configs = { ...deadLetterConfigs, ...derivedConfigs(origin.target, inputs) };
+    found = await admin.forWrite(origin.target, true, configs);
   }
   const view = granted(found);
   const [source, target] = [topics.byName(origin.topic), topics.byName(view.name)];

@@ -9,6 +9,7 @@
 import type { AtomicRecord, Fence, Topic } from "../../../edge/client/client.ts";
 import { lacksTopic } from "../../jobs/client-errors.ts";
 import { topicOrNew } from "../../jobs/derived-topics.ts";
+import { deadLetterConfigs } from "../../own-configs.ts";
 import type { Task } from "../../jobs/task.ts";
 import { portions } from "../../portions.ts";
 import { positionsPerRequestMax } from "../../records/cursor.ts";
@@ -231,10 +232,7 @@ export class SinkSession {
   #makeDeadLetters(name: string): Promise<Topic> {
     const replicationFactor =
       this.#settings["errors.deadletterqueue.topic.replication.factor"] ?? 0;
-    const configs = {
-      "max.message.bytes": String(deadLetterBytesMax),
-      "message.timestamp.after.max.ms": String(Number.MAX_SAFE_INTEGER),
-    };
+    const configs = { ...deadLetterConfigs, "max.message.bytes": String(deadLetterBytesMax) };
     return topicOrNew(this.#task.client, name, {
       configs,
       inputs: this.#topics.map((input) => input.name),

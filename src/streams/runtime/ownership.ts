@@ -8,6 +8,7 @@ import { Fault, messageOf } from "../../errors.ts";
 import { findTopic, lacksTopic, unless } from "../../jobs/client-errors.ts";
 import { findTopics, topicOrNew } from "../../jobs/derived-topics.ts";
 import { limits } from "../../limits.ts";
+import { deadLetterConfigs, keepingAll, keepingTimes } from "../../own-configs.ts";
 import { absentInputs, positionsAfter } from "./absent-inputs.ts";
 import {
   jsonRecord,
@@ -42,17 +43,6 @@ interface Parts {
 const loggedMax = 3;
 const commitMsMax = 8_000;
 const slowBytesPerMs = 100;
-/** Of a repartition topic. By a node's defaults its records could be deleted unread, or lose the times that order them. */
-const keepingAll = {
-  "cleanup.policy": "delete",
-  "retention.ms": "-1",
-  "retention.bytes": "-1",
-  "message.timestamp.type": "CreateTime",
-};
-const anyTime = {
-  "message.timestamp.before.max.ms": Number.MAX_SAFE_INTEGER,
-  "message.timestamp.after.max.ms": Number.MAX_SAFE_INTEGER,
-};
 
 export function shapeOf({ graph, layouts, shards }: Task): Shape {
   return {
@@ -130,18 +120,27 @@ export class Ownership {
 
   /** Resolves with the names of the repartition topics. */
   async #makeTopics(): Promise<string[]> {
-    const { client, app, graph, shards, onError, signal, createTopics = true } = this.#task;
-    const names = namesOf(app);
+    const { client, graph, signal, createTopics = true } = this.#task;
     const inputs = inputsOf(graph);
     const outputs = createTopics ? [...new Set(graph.sinks.map(({ topic }) => topic))] : [];
     const found = outputs.length > 0 ? await findTopics(client, inputs, { signal }) : [];
     // Before their first record: a consumer that subscribes until then would make them, neither restricted nor compacted.
     if (found.length === new Set(inputs).size) await this.#makeOutputs(outputs, found, signal);
+    return await this.#makeOwn(signal);
+  }
+
+  /** The topics for dead letters and between shards. Resolves with the names of the latter. */
+  async #makeOwn(signal: AbortSignal): Promise<string[]> {
+    const { client, app, graph, shards, onError } = this.#task;
+    const names = namesOf(app);
+    const inputs = inputsOf(graph);
     const large = { "max.message.bytes": limits.requestBodyBytesMax };
-    if (onError === "dead-letter")
-      await topicOrNew(client, names.deadLetters, { configs: large, inputs, signal });
+    if (onError === "dead-letter") {
+      const configs = { ...large, ...deadLetterConfigs };
+      await topicOrNew(client, names.deadLetters, { configs, inputs, signal });
+    }
     const topics = shards === 1 ? [] : graph.repartitions.map(names.repartition);
-    const configs = { ...large, ...keepingAll, ...anyTime };
+    const configs = { ...large, ...keepingAll, ...keepingTimes };
     for (const name of topics) {
       const topic = await topicOrNew(client, name, { partitions: shards, configs, inputs, signal });
       this.#task.warn(`configs ${name}`, riskOf(topic));
@@ -282,6 +281,8 @@ export class Ownership {
     const topics = [...new Set(commit.outputs.map(({ topic }) => topic))];
     const isFirst = topics.some((topic) => !this.#written.has(topic));
     if (isFirst) {
+      // They may have been deleted since the start.
+      await this.#makeOwn(signal);
       const found = await findTopics(client, inputsOf(graph), { signal });
       await this.#makeOutputs(topics, found, signal);
     }
@@ -354,7 +355,8 @@ export class Ownership {
 
 /** Of a repartition topic that an older build or a person has made. */
 function riskOf({ name, configs }: Topic): string | null {
-  const sets = Object.entries(keepingAll)
+  const needed = { ...keepingAll, "message.timestamp.type": "CreateTime" };
+  const sets = Object.entries(needed)
     .filter(([config, wanted]) => (configs[config] ?? wanted) !== wanted)
     .map(([config, wanted]) => `--set ${config}=${wanted}`);
   if (sets.length === 0) return null;

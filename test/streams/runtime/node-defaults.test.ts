@@ -1,6 +1,7 @@
-// Records on their way between shards, at a node whose defaults for topics would delete, restamp or refuse them.
+// Dead letters and records between shards, at a node whose defaults for topics would delete, restamp or refuse them.
 
 import { expect, test } from "bun:test";
+import assert from "node:assert";
 import { app, json } from "../../../src/streams/index.ts";
 import { dealtWith, readAll, Rig, until } from "./rig.ts";
 
@@ -36,4 +37,19 @@ test("an app warns of a repartition topic that was made otherwise", async () => 
   const task = rig.run({ graph: bank.graph, shards: 2 });
   await until("its start", () => task.reports.length > 0);
   expect(task.lines[0]).toEndWith(`rivulet topics alter ${topic} --set retention.bytes=-1`);
+});
+
+const picky = app("bank");
+picky.stream("in").mapValues(() => assert.fail("bad"));
+
+test.each(["kept", "deleted"])("dead letters are not compacted, their topic %s", async (fate) => {
+  await using rig = await Rig.start({ settings: { "log.cleanup.policy": "compact" } });
+  await rig.client.admin.ensureTopic("in", { configs: { "cleanup.policy": "delete" } });
+  const task = rig.run({ graph: picky.graph, onError: "dead-letter" });
+  await until("its start", () => task.reports.length > 0);
+  if (fate === "deleted") await rig.client.admin.deleteTopic("bank-dead-letters");
+  // A compacted topic would refuse it.
+  await rig.broker.send("in", { value: 7 });
+  await dealtWith(task, 1);
+  expect(await readAll(rig.client, "bank-dead-letters")).toMatchObject([{ key: null }]);
 });
