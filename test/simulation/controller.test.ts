@@ -40,6 +40,11 @@ test("the only member that can warn a restored node is left the time for it (see
   expect(() => simulateController({ seed: 6400263 })).not.toThrow();
 }, 120_000);
 
+test("a learner whose promotion only a restored disk had counts as no voter (seed 87100067)", () => {
+  const options = { seed: 87100067, regions: true, secondVoter: true };
+  expect(() => simulateController(options)).not.toThrow();
+}, 120_000);
+
 test("a change that waits at a node which learns of its older folder may be tried again", () => {
   expect(() => simulateController({ seed: 9, episodes: ["restore"] })).not.toThrow();
 }, 120_000);

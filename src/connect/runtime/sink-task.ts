@@ -9,8 +9,8 @@
 import type { AtomicRecord, Fence, Topic } from "../../../edge/client/client.ts";
 import { lacksTopic } from "../../jobs/client-errors.ts";
 import { topicOrNew } from "../../jobs/derived-topics.ts";
-import { deadLetterConfigs } from "../../own-configs.ts";
 import type { Task } from "../../jobs/task.ts";
+import { deadLetterConfigs } from "../../own-configs.ts";
 import { portions } from "../../portions.ts";
 import { positionsPerRequestMax } from "../../records/cursor.ts";
 import { parseConfig } from "../config.ts";
