@@ -86,7 +86,7 @@ const waitedMs: Schema = {
   type: ["integer", "null"],
   minimum: 0,
   description:
-    "How long the first record that waits has waited; null: its leader does not tell, and `lag` may be too low",
+    "How long the first record that waits has waited; null: a leader does not tell, and `lag` may be too low",
 };
 
 const committed = {

@@ -6,6 +6,7 @@
 // transactions or compaction have left holes; of a partition for which nothing is committed it is all that the log holds.
 // A partition whose leader is gone is told of as this node knows it, which may be as empty, and with lagMs null.
 
+import { namesOf } from "../app-names.ts";
 import type { Refusal } from "../errors.ts";
 import { readAssignment } from "../groups/consumer-protocol.ts";
 import type { DescribedGroup, OfTopic, PartitionOffset } from "../groups/requests.ts";
@@ -46,7 +47,7 @@ export interface GroupMemberView {
 export interface GroupOverview {
   readonly group: DescribedGroup;
   readonly members: readonly GroupMemberView[];
-  /** By topic and partition: those that members want, or for which something is committed. */
+  /** By topic and partition: those that its readers want, or for which something is committed. */
   readonly partitions: readonly GroupPartition[];
   /** Of all partitions together. */
   readonly lag: number;
@@ -114,9 +115,7 @@ async function overviewOf(
   const owned = membersOf(group);
   const places = placesOf(owned, told.topics);
   const partitions: Promise<GroupPartition>[] = [];
-  const subscribed = new Set(
-    group.type === "consumer" ? group.members.flatMap(({ topics }) => topics) : [],
-  );
+  const subscribed = new Set(wholeTopics(broker, group, [...places.keys()]));
   for (const topic of new Set([...places.keys(), ...subscribed].filter(shows).sort())) {
     if (onlySharesOut(groupId, topic)) continue;
     const described = await broker.topics.describePartitions(topic);
@@ -125,7 +124,6 @@ async function overviewOf(
     const ofTopic = places.get(topic);
     for (const one of described) {
       const place = ofTopic?.get(one.partition);
-      // Of a topic that members want also those that nobody has been given yet.
       if (place === undefined && !subscribed.has(topic)) continue;
       const known = partitionOf(topic, one, place);
       // Only a leader that answers names replicas in sync.
@@ -141,6 +139,19 @@ async function overviewOf(
     lag: lagOf(byMember.get(member.memberId) ?? []),
   }));
   return { group, members, partitions: timed, ...totalLag(timed) };
+}
+
+/** Topics of which every partition counts, also one that nobody has and that has no offset: it was empty while the group read, or
+ *  was added since. Not those of a group that only keeps offsets: its readers may have chosen their partitions. */
+function wholeTopics(broker: Broker, group: DescribedGroup, committed: readonly string[]) {
+  const { groupId } = group;
+  if (group.members.length > 0)
+    return group.type === "consumer" ? group.members.flatMap(({ topics }) => topics) : [];
+  const hasSubscribed = group.type !== "classic" || group.protocolType === "consumer";
+  // Sinks, apps and queries are no members.
+  const isOfJob =
+    groupId.startsWith("connect-") || broker.topics.named(namesOf(groupId).changelog) !== null;
+  return hasSubscribed || isOfJob ? committed : [];
 }
 
 /** A Streams app's processes divide the partitions of its changelog by a group, and read nothing through it: no record waits.
@@ -179,10 +190,7 @@ export function totalLag(
   const ages = partitions.flatMap(({ lagMs }) => lagMs ?? []);
   const longest = Math.max(0, ...ages);
   // 0 would say that the group keeps up.
-  const isHidden = partitions.some(
-    (one) => one.lagMs === null && (one.lag > 0 || ages.length === 0),
-  );
-  const lagMs = longest === 0 && isHidden ? null : longest;
+  const lagMs = longest === 0 && ages.length < partitions.length ? null : longest;
   return { lag: lagOf(partitions), lagMs };
 }
 

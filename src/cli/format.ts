@@ -22,9 +22,9 @@ export function timeText(ms: number): string {
   return `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
 }
 
-/** "none", "12 records, the first for 3.10 s" */
+/** "none", "not known", "12 records, the first for 3.10 s" */
 export function waitingText(of: { readonly lag: number; readonly lagMs: number | null }): string {
-  if (of.lag === 0) return "none";
+  if (of.lag === 0) return of.lagMs === null ? "not known" : "none";
   const first = of.lagMs === null ? "" : `, the first for ${timeText(of.lagMs)}`;
   return plural(of.lag, "record") + first;
 }

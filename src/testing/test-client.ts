@@ -108,6 +108,7 @@ export abstract class TestClient {
 function whyBehind(group: GroupView | null, lagMax: number): string | null {
   if (group === null) return "there is no such group";
   if (group.lag > lagMax) return `it has ${group.lag}`;
+  if (group.lagMs === null) return "a partition cannot be read";
   if (group.state.endsWith("Rebalance")) return "it rebalances";
   return group.partitions.length === 0 ? "it has no partition" : null;
 }
