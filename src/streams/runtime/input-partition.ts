@@ -51,6 +51,8 @@ export class InputPartition {
   awaitedSince: number | null = null;
   /** Where committed records ended at the last answer; -1: none has come. */
   endOffset = -1;
+  /** As that, with what an open transaction holds up. */
+  #highWatermark = -1;
   /** The highest time of a record that was taken, ms; -1: none was. */
   time: number;
   /** About what the queue takes in memory. */
@@ -82,6 +84,11 @@ export class InputPartition {
   /** Offsets that are known to follow the queue. */
   get unread(): number {
     return Math.max(0, this.endOffset - Math.max(0, this.readOffset));
+  }
+
+  /** Offsets that are known and not taken, also those that cannot be read yet. */
+  get lag(): number {
+    return Math.max(0, this.#highWatermark - Math.max(0, this.position));
   }
 
   /** Records of an epoch that failed are yet to be taken. */
@@ -124,6 +131,7 @@ export class InputPartition {
       [this.arrivedTick, this.quietSince] = [at.tick, Infinity];
     }
     [this.readOffset, this.endOffset] = [nextOffset, lastStableOffset];
+    this.#highWatermark = highWatermark;
     this.endSeenTick =
       nextOffset < lastStableOffset ? -1 : Math.max(at.askedTick, this.endSeenTick);
     // A transaction that is open here may show in other partitions already, and would make its own records late.

@@ -63,6 +63,7 @@ export class Ownership {
   #epochs!: Epochs;
   #start: Positions = {};
   #failedInEpoch = 0;
+  #toldLag = 0;
 
   constructor(task: Task, parts: Parts) {
     this.#task = task;
@@ -200,7 +201,11 @@ export class Ownership {
     }
     const isEmpty = gathered.count + commit.rows.length + commit.outputs.length === 0;
     // Behind a jump the commit is refused, and so lost epochs are run again though no input comes.
-    if (isEmpty && !(await this.#changelog.hasJumped(this.#task.signal))) return;
+    if (isEmpty && !(await this.#changelog.hasJumped(this.#task.signal))) {
+      // Records have come behind an open transaction, or it was aborted.
+      if (this.#lag !== this.#toldLag) this.#report();
+      return;
+    }
     await this.#commit(commit, []).catch((error: unknown) => {
       throw isRefusal(error) ? refused(error) : error;
     });
@@ -344,12 +349,12 @@ export class Ownership {
   }
 
   #report(): void {
-    const { partitions } = this.#epochs.inputs;
-    const lag = partitions.reduce(
-      (sum, { endOffset, position }) => sum + Math.max(0, endOffset - Math.max(0, position)),
-      0,
-    );
-    this.#task.report?.({ shard: this.#task.shard, ...this.#counts, lag });
+    this.#toldLag = this.#lag;
+    this.#task.report?.({ shard: this.#task.shard, ...this.#counts, lag: this.#toldLag });
+  }
+
+  get #lag(): number {
+    return this.#epochs.inputs.partitions.reduce((sum, { lag }) => sum + lag, 0);
   }
 }
 

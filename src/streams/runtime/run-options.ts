@@ -32,7 +32,7 @@ export interface RunOptions extends AppSettings {
   readonly signal?: AbortSignal | undefined;
   /** Default: standard error. */
   readonly log?: ((level: "info" | "warn" | "error", message: string) => void) | undefined;
-  /** Called when a shard has started, and after each of its commits. */
+  /** Called when a shard has started, after each of its commits, and when its lag changes. */
   readonly report?: ((report: TaskReport) => void) | undefined;
 }
 

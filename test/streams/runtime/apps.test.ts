@@ -1,9 +1,11 @@
 // Apps as people run them: by app.run() in processes, and deployed to the nodes.
 
 import { expect, test } from "bun:test";
+import { Kafka, logLevel } from "kafkajs";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { connect } from "../../../edge/client/client.ts";
 import { app, type RunOptions, type TaskReport } from "../../../src/streams/index.ts";
 import { runLine } from "../../cli/memory-terminal.ts";
 import { Rig, until } from "./rig.ts";
@@ -66,6 +68,26 @@ test("the group of an app's processes is not behind in the changelog, which it o
     lag: 0,
     lagMs: 0,
   });
+}, 30_000);
+
+test("an app's lag counts what an open transaction holds up, until that is aborted", async () => {
+  await using rig = await Rig.start();
+  await rig.broker.send("words", words("a"));
+  const kafka = new Kafka({ brokers: [rig.broker.kafka], logLevel: logLevel.NOTHING });
+  const producer = kafka.producer({ transactionalId: "open" });
+  await producer.connect();
+  await using _ = { [Symbol.asyncDispose]: () => producer.disconnect() };
+  const transaction = await producer.transaction();
+  await transaction.send({ topic: "words", messages: [{ value: "{}" }, { value: "{}" }] });
+  // An abort does not end a long poll.
+  const client = connect(rig.broker.url, {
+    fetch: (url, init) => fetch(url.replace(/waitMs=[1-9]\d*/, "waitMs=50"), init),
+  });
+  await using running = counting(rig, { client });
+  await until("its commit", () => running.reports.at(-1)?.records === 1);
+  expect(running.reports.at(-1)?.lag).toBe(2);
+  await transaction.abort();
+  await until("no lag", () => running.reports.at(-1)?.lag === 0);
 }, 30_000);
 
 test("shards are spread over the processes", async () => {
