@@ -97,8 +97,9 @@ export function groupSamples(
   const ofGroup = (group: GroupLag): readonly Sample[] => {
     const { groupId, members, lag, lagMs } = group;
     const own = members > 0 ? undefined : readersByGroup.get(groupId);
+    // A member that begins at the end, as librdkafka's do by default, commits nothing in a partition until a record comes.
     const read = group.partitions.filter(
-      ({ topic }) => own?.some((one) => one.reads(topic)) ?? true,
+      ({ topic, offset }) => own?.some((one) => one.reads(topic)) ?? offset !== null,
     );
     const timed = {
       rivulet_group_lag_seconds: (lagMs ?? 0) / 1_000,

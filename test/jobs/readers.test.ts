@@ -23,3 +23,13 @@ test.each([
   const told = samples.filter(({ name }) => /ratio|hosted/.test(name));
   expect(told.map(({ value }) => value)).toEqual(wanted);
 });
+
+test("retention is not watched where members have never committed: they may have begun at the end", () => {
+  const own = [
+    { topic: "orders", offset: 4, lagMs: 1 },
+    { topic: "orders", offset: null, lagMs: 9 },
+  ];
+  const groups = [{ groupId: "g", members: 1, lag: 3, lagMs: 9, partitions: own }];
+  const samples = groupSamples(broker as never, { groups } as never);
+  expect(samples.find(({ name }) => name.endsWith("ratio"))?.value).toBe(0.1);
+});

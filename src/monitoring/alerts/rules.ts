@@ -145,7 +145,7 @@ export const rules: readonly Rule[] = [
     forSeconds: 5 * minutes,
     summary: "Retention is about to delete records that group {group} has not read",
     meaning:
-      "The oldest record that it has not read has used up four fifths of the topic's retention.ms. Once that is deleted, the group skips it; Kafka's consumers, by their default auto.offset.reset, skip the partition's whole backlog. Only a group with members raises this, or that of a sink, deployed app, SQL query or subscription that is not paused or stopped.",
+      "The oldest record that it has not read has used up four fifths of the topic's retention.ms. Once that is deleted, the group skips it; Kafka's consumers, by their default auto.offset.reset, skip the partition's whole backlog. Only a group with members raises this, or that of a sink, deployed app, SQL query or subscription that is not paused or stopped. A partition in which members have never committed raises only ConsumerBehind.",
     steps: [
       "`rivulet groups describe GROUP` shows the topic, and `rivulet topics describe TOPIC` its own retention.ms, if any: note it. Gain time first: `rivulet topics alter TOPIC --set retention.ms=-1` lets nothing expire by age. The disks fill meanwhile, so undo that once the group has caught up.",
       "Then go on as for ConsumerBehind.",
@@ -169,6 +169,7 @@ export const rules: readonly Rule[] = [
       "The groups of sinks (`connect-NAME`), Streams apps, SQL queries (`sql.NAME.N`) and subscriptions never have members: do not delete them while their reader exists. See `rivulet connect status NAME`, `rivulet apps status NAME`, `SHOW QUERIES` in `rivulet sql`, or `rivulet subscriptions describe NAME`.",
       "Another without members: start the application. A group that nobody needs any more, such as that of a deleted sink or subscription: `rivulet groups delete GROUP`.",
       "One partition stands still: its consumer fails at one record. Read that application's log.",
+      "A partition without an offset counts from its first record. A consumer that began at the end may be well: this ends at its first commit there.",
       "All move, but slowly: add consumers, up to one for each partition.",
     ],
   },
