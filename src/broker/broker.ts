@@ -339,8 +339,10 @@ export interface TopicVerbs {
    *  invalid_config, storage_full, topic_being_deleted. Resolves when committed and every partition can be written. */
   create(topic: NewTopic, options?: CheckOnly): Promise<TopicDescription | Refusal>;
   /** Refuses storage_full where the disk has no byte left; the topic may still go, once there is room.
-   *  `isLeftover`: the state of a query that has ended, which `delete.topic.enable=false` does not protect. */
+   *  `isLeftover`: of a query that has ended, or a stream that has ended by itself, which `delete.topic.enable=false` does not protect. */
   delete(name: string, options?: MeantTopic & { readonly isLeftover?: boolean }): Promise<Done>;
+  /** By `delete.topic.enable`, for whoever writes a deletion down before it deletes. */
+  refuseDeletion(name: string): Refusal | null;
   /** All or nothing. */
   alterConfigs(
     name: string,

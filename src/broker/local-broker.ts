@@ -56,7 +56,10 @@ import { clusterVerbs, recordVerbs, topicVerbs } from "./verbs.ts";
 import type { WaitRoom } from "./wait-room.ts";
 
 export interface BrokerParts extends Pick<RegistryParts, "calls" | "openFormats"> {
-  readonly settings: RegistryParts["settings"] & { readonly stateBytesMax: number };
+  readonly settings: RegistryParts["settings"] & {
+    readonly stateBytesMax: number;
+    readonly deleteTopics: boolean;
+  };
   readonly world: World;
   readonly slabs: SlabPool;
   /** Of the whole broker: nothing is taken once it is over. */

@@ -5,7 +5,7 @@
 // checks again, because two wishes may race. That a name is taken, or unknown, is said from current metadata only.
 // Left to others: the state (cluster-state.ts), the replicas (topics.ts).
 
-import type { BrokerSettings } from "../cluster/broker-settings.ts";
+import { refuseDeletion, type BrokerSettings } from "../cluster/broker-settings.ts";
 import type { Assignment, ByMirror, Command, NewCopy } from "../cluster/commands.ts";
 import type { Controller } from "../cluster/controller.ts";
 import { submitMsMax } from "../cluster/controller-route.ts";
@@ -135,8 +135,8 @@ export class TopicAdmin {
     const topic = await this.#lookFor(name, () => refuse("unknown_topic_or_partition", detail));
     if ("ok" in topic) return topic;
     if (isInternalTopic(name)) return ownShape(name);
-    if (!settings.deleteTopics && !isLeftover)
-      return refuse("policy_violation", `Cannot delete ${name}: delete.topic.enable is false`);
+    const refusal = isLeftover ? null : refuseDeletion(settings, name);
+    if (refusal !== null) return refusal;
     const { topicId } = topic.state;
     const applied = await this.#command({ kind: "deleteTopic", topicId });
     if (!applied.ok) return applied;

@@ -3,6 +3,7 @@
 // Promise: once `shutdown` has closed, nothing new is taken; it knows what is under way. Left to others: everything
 // else.
 
+import { refuseDeletion } from "../cluster/broker-settings.ts";
 import { endOfLostEpoch } from "../cluster/topic-owner.ts";
 import { changeLevel } from "../cluster/level-rise.ts";
 import { refuse } from "../errors.ts";
@@ -28,6 +29,7 @@ export function topicVerbs(parts: BrokerParts): TopicVerbs {
     create: (topic, how) => shutdown.whileOpen(() => admin.create(topic, how)),
     delete: (name, how) =>
       shutdown.whileOpen(() => admin.onMeant(name, how, () => admin.delete(name, how))),
+    refuseDeletion: (name) => refuseDeletion(parts.settings, name),
     alterConfigs: (name, changes, how) =>
       shutdown.whileOpen(() => admin.alterConfigs(name, changes, how)),
     addPartitions: (name, total, { topicId, ...how } = {}) =>

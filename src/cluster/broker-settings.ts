@@ -337,6 +337,14 @@ export function settingsOrFault(given: ConfigValues = {}): BrokerSettings {
   return granted(parseBrokerSettings(given)).settings;
 }
 
+export function refuseDeletion(
+  { deleteTopics }: Pick<BrokerSettings, "deleteTopics">,
+  topic: string,
+): Refusal | null {
+  if (deleteTopics) return null;
+  return refuse("policy_violation", `Cannot delete ${topic}: delete.topic.enable is false`);
+}
+
 function parseSetting(name: string, text: string): ParsedValue {
   const own = ownByName.get(name);
   if (own !== undefined) return parseValue(text, own);

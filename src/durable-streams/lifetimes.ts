@@ -14,6 +14,7 @@ import { offsetsSkipped } from "../quantities.ts";
 import { sharedRun } from "../shared-run.ts";
 import type { World } from "../world.ts";
 import { rows, type CatalogTable, type Stream, type Catalog } from "./catalog-table.ts";
+import { topicOf } from "./names.ts";
 
 /** A stream may outlive its TTL by a tenth, and so its deadline is written at most ten times in each. */
 const slackShare = 0.1;
@@ -68,6 +69,8 @@ export class Lifetimes {
 
   /** Only in the state that the caller saw: while a creation failed, others may have made the stream live and written to it. */
   async delete(stream: Stream): Promise<void> {
+    const refusal = this.#broker.topics.refuseDeletion(topicOf(stream.path));
+    if (refusal !== null && stream.state === "live") throw faultOf(refusal);
     await this.#mark(stream, ({ state }) => state === stream.state);
     await this.settled(stream.path);
   }
@@ -134,10 +137,13 @@ export class Lifetimes {
     });
   }
 
-  async #remove({ path, topicId, fork }: Stream): Promise<void> {
+  async #remove(stream: Stream): Promise<void> {
+    const { path, topicId, fork } = stream;
     const { topics } = this.#broker;
     const topic = topics.withId(topicId);
-    const deleted = topic === null ? null : await topics.delete(topic.name, { topicId });
+    const isLeftover = topic !== null && (await this.#isLeftover(stream, topic.name));
+    const deleted =
+      topic === null ? null : await topics.delete(topic.name, { topicId, isLeftover });
     if (deleted?.ok === false && topics.withId(topicId) !== null) throw faultOf(deleted);
     await this.#catalog.change((table) => {
       if (table.streams.get(path)?.topicId !== topicId) return [];
@@ -147,6 +153,15 @@ export class Lifetimes {
       return [rows.stream(path, null), ...readers.map((one) => rows.cursor(one, topicId, null))];
     });
     if (fork !== null) await this.settled(fork.source);
+  }
+
+  /** Where topics cannot be deleted, one with a lifetime or without a record goes all the same: it would block its path for ever. */
+  async #isLeftover({ ttlSeconds, expiresAt }: Stream, topic: string): Promise<boolean> {
+    const { topics, records } = this.#broker;
+    if (topics.refuseDeletion(topic) === null) return false;
+    if ((ttlSeconds ?? expiresAt) !== null) return true;
+    const bounds = granted(await records.currentBounds(topic, undefined, "linearizable"));
+    return bounds.every(({ highWatermark }) => highWatermark === 0);
   }
 
   #renewSoon(path: string): Promise<boolean> {

@@ -58,7 +58,9 @@ export class Basins {
   async delete(name: string, check: (stream: string) => void): Promise<void> {
     await this.#catalog.change((table) => {
       const before = table.basin(name);
-      for (const stream of table.streams.get(name)?.keys() ?? []) check(stream);
+      const streams = [...(table.streams.get(name)?.values() ?? [])];
+      for (const stream of streams) check(stream.name);
+      for (const stream of streams) this.#streams.checkDeletable(stream);
       if (before.deletedAt !== null) return [];
       return [basinRecord(name, { ...before, deletedAt: this.#world.now() })];
     });

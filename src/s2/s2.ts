@@ -93,7 +93,7 @@ export class S2 {
         timestamping: { mode: "arrival", uncapped: false },
         session: { hasFailed: false },
       });
-    if ((await log.end()).isClosed) await streams.delete(stream);
+    if ((await log.end()).isClosed) await streams.delete(stream, { isLeftover: true });
   }
 
   /** false: the row has changed. It is as old as the sweep, which may have waited for many leaders. */

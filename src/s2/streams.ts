@@ -5,7 +5,7 @@
 // request may have taken it for its stream by then, so it is not deleted.
 
 import { isDeepStrictEqual } from "node:util";
-import { granted } from "../errors.ts";
+import { faultOf, granted } from "../errors.ts";
 import { Appender, type AppenderParts } from "./appender.ts";
 import { streamRecord, type CatalogTable, type Stream, type StreamName } from "./catalog.ts";
 import { patched, streamConfigOf, topicConfigsOf, type StreamConfig } from "./config.ts";
@@ -94,13 +94,20 @@ export class Streams {
     return this.#configure(stream, (before) => patched(before, patch));
   }
 
-  /** Idempotent. */
-  async delete(stream: Stream): Promise<void> {
+  /** Throws where topics cannot be deleted. */
+  checkDeletable({ basin, name }: StreamName): void {
+    const refusal = this.#parts.broker.topics.refuseDeletion(topicOf(basin, name));
+    if (refusal !== null) throw faultOf(refusal);
+  }
+
+  /** Idempotent. `isLeftover`: as of TopicVerbs.delete(). */
+  async delete(stream: Stream, { isLeftover = false } = {}): Promise<void> {
     const { broker, catalog } = this.#parts;
     granted(await broker.cluster.catchUp());
     if (this.#exists(stream)) {
       const deleted = await broker.topics.delete(topicOf(stream.basin, stream.name), {
         topicId: stream.topicId,
+        isLeftover,
       });
       if (!deleted.ok && deleted.code !== "unknown_topic_or_partition") granted(deleted);
     }
