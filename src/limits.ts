@@ -49,6 +49,8 @@ export const limits = {
   commitBatchesMax: 4_000,
   /** So long an atomic commit's Idempotency-Key is remembered under any load: longer than the client retries. */
   commitKeyAgeMsMin: 180_000,
+  /** The offsets of a sink and the fences of connectors stay so long unused, also where the node's settings say less. */
+  connectorKeptMsMin: 7 * 24 * 3_600_000,
   /** Atomic commits that one node works on at once. */
   commitsUnderWayMax: 2_000,
   /** Record batches in one request over HTTP. */

@@ -7,6 +7,7 @@
 //
 // Promise: a sweep writes a bounded batch and goes on soon; a group without members and offsets goes with it.
 
+import { limits } from "../limits.ts";
 import { groupTombstones, subscribedTopics, tombstoneOf } from "./administration.ts";
 import { consumerState, followReplicas } from "./consumer/assignment.ts";
 import { awaitsSearch } from "./consumer/patterns.ts";
@@ -64,7 +65,9 @@ function* expiredOffsets(
   const { phase = "Empty" } = turn.memory.classic.get(groupId) ?? {};
   if (read === null || (phase !== "Empty" && phase !== "Stable")) return;
   const since = emptySince(turn, groupId);
-  const retentionMs = turn.retentionMs();
+  // The group of a sink has no members even while it runs: it commits anew once an hour, and not while its target is away.
+  const keptMsMin = groupId.startsWith("connect-") ? limits.connectorKeptMsMin : 0;
+  const retentionMs = Math.max(turn.retentionMs(), keptMsMin);
   for (const [topic, offsets] of topics) {
     // A node may not know a new topic yet; one that is unknown for so long was deleted.
     const isGone = turn.topics.withId(offsets.topicId) === null;

@@ -482,7 +482,7 @@ function sweep(turn: Turn): void {
   const expirationMs = turn.expirationMs();
   const time = Math.min(turn.time, turn.passed());
   for (const [transactionalId, state] of turn.all()) {
-    const lifeMs = isInternalId(transactionalId) ? limits.idempotencyKeyAgeMsMax : expirationMs;
+    const lifeMs = lifeMsOf(transactionalId, expirationMs);
     if (!isAtRest(state) || time - state.updateTime < lifeMs) continue;
     if (turn.records.length === sweptMax) return turn.remind("sweep", "", 100);
     turn.records.push({ transactionalId, state: null });
@@ -490,6 +490,12 @@ function sweep(turn: Turn): void {
     turn.memory.ids -= weightOf(transactionalId);
   }
   remindOfSweep(turn);
+}
+
+/** An idle sink uses its fence once an hour. Had it expired, the sink would deliver its next records twice. */
+function lifeMsOf(id: string, expirationMs: number): number {
+  if (isInternalId(id)) return limits.idempotencyKeyAgeMsMax;
+  return Math.max(expirationMs, id.startsWith("connector-") ? limits.connectorKeptMsMin : 0);
 }
 
 function remindOfSweep(turn: Turn): void {

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 
+import { groupOf } from "../../src/connect/connector-spec.ts";
 import { Club } from "./club.ts";
 import { subscriptionOf } from "./members.ts";
 
@@ -16,6 +17,7 @@ test("a wide group expires a thousand offsets at a time, and goes behind the las
   expect(club.now("listGroups").groups).toEqual([]);
 });
 
+const dayMs = 24 * 3_600_000;
 const short = { offsetsRetentionMs: 5_000, sweepIntervalMs: 1_000 };
 const reading = (topic: string) => [{ name: "range", metadata: subscriptionOf([topic]) }];
 
@@ -72,4 +74,14 @@ test.each([
   expect(club.offsets()).toEqual({ 0: 7 });
   club.trial.pass(20_000);
   expect(club.now("listGroups").groups).toEqual([]);
+});
+
+test("a sink's offsets stay for a week, however short the node's retention", () => {
+  const club = new Club({ orders: 1 }, { offsetsRetentionMs: 60_000, sweepIntervalMs: dayMs });
+  const groupId = groupOf("shop");
+  club.commit({ 0: 7 }, { groupId });
+  club.trial.pass(6 * dayMs);
+  expect(club.offsets(groupId)).toEqual({ 0: 7 });
+  club.trial.pass(2 * dayMs);
+  expect(club.offsets(groupId)).toEqual({});
 });

@@ -1,6 +1,7 @@
 // The coordinator's rules, without a log or a partition.
 
 import { describe, expect, test } from "bun:test";
+import { fenceIdOf } from "../../src/jobs/fence.ts";
 import { transactionMachine, type Transactions } from "../../src/transactions/machine.ts";
 import type { Producer, TransactionVersion } from "../../src/transactions/requests.ts";
 import type { TransactionSettings } from "../../src/transactions/settings.ts";
@@ -263,4 +264,16 @@ test("a producer whose id has expired may repeat its recovery, until another ins
   expect(trial.init(old).answer).toMatchObject(epoch(0));
   trial.init();
   expect(trial.init(old).answer).toMatchObject({ code: "producer_fenced" });
+});
+
+test("the fence of a connector's task stays for a week, however soon other ids expire", () => {
+  const trial = new OpenTrial({ idExpirationMs: 3_600_000, sweepIntervalMs: 3_600_000 });
+  const ids = [fenceIdOf({ kind: "connector", name: "shop", task: 0 }), "other"];
+  for (const one of ids) trial.ask({ kind: "raiseFence", transactionalId: one });
+  const known = () =>
+    ids.filter((one) => trial.ask({ kind: "describe", transactionalId: one }).answer?.ok);
+  trial.pass(6 * 86_400_000);
+  expect(known()).toEqual([ids[0]]);
+  trial.pass(2 * 86_400_000);
+  expect(known()).toEqual([]);
 });
