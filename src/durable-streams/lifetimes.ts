@@ -69,8 +69,9 @@ export class Lifetimes {
 
   /** Only in the state that the caller saw: while a creation failed, others may have made the stream live and written to it. */
   async delete(stream: Stream): Promise<void> {
+    // Also a failed creation, whose content may be written all the same: it ends as one that was cut off.
     const refusal = this.#broker.topics.refuseDeletion(topicOf(stream.path));
-    if (refusal !== null && stream.state === "live") throw faultOf(refusal);
+    if (refusal !== null) throw faultOf(refusal);
     await this.#mark(stream, ({ state }) => state === stream.state);
     await this.settled(stream.path);
   }

@@ -1,6 +1,7 @@
 // Streams of both protocols under delete.topic.enable=false.
 
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { appendMs } from "../../src/broker/conditional-append.ts";
 import { catalogOf } from "../../src/durable-streams/catalog-table.ts";
 import { create } from "../../src/durable-streams/creation.ts";
 import { Lifetimes } from "../../src/durable-streams/lifetimes.ts";
@@ -42,7 +43,19 @@ test("one whose time is up, or whose creation has failed, frees its path", async
   const timedOut = new Fault("request_timed_out", "No answer");
   spyOn(door.streams, "append").mockImplementationOnce(() => Promise.reject(timedOut));
   expect(await cluster.until(create(door, wish).catch((fault: unknown) => fault))).toBe(timedOut);
+  await cluster.world.run(2 * appendMs);
   expect(await cluster.until(door.lifetimes.settled("s"))).toBeUndefined();
+});
+
+test("one whose first content was written, though its creation heard no answer, becomes live", async () => {
+  const { cluster, door } = await start();
+  const append = door.streams.append.bind(door.streams);
+  spyOn(door.streams, "append").mockImplementationOnce(async (...given) => {
+    await append(...given);
+    throw new Fault("request_timed_out", "No answer");
+  });
+  expect(await cluster.until(create(door, wish).catch(String))).toContain("No answer");
+  expect(await cluster.until(create(door, wish))).toMatchObject({ isNew: false, tail: 1 });
 });
 
 test("a basin whose deletion was refused lives on", async () => {
