@@ -70,7 +70,7 @@ interface OverviewParts {
 
 interface SearchingParts {
   readonly broker: Broker;
-  /** withAge(), in its turn. */
+  /** withAge(), in its turn. Only for a partition whose leader has just answered: another would be waited for. */
   readonly aged: (one: GroupPartition) => Promise<GroupPartition>;
 }
 
@@ -82,10 +82,12 @@ export function groupOverviews(
 ): Promise<readonly (GroupOverview | Refusal)[]> {
   const searches = new Semaphore(searchesMax);
   const until = world.monotonic() + searchingMsMax;
-  const aged = (one: GroupPartition) =>
-    searches.run(async () =>
+  const aged = async (one: GroupPartition) => {
+    if (one.lag === 0) return one;
+    return await searches.run(async () =>
       world.monotonic() < until ? await withAge(broker, one, world.now()) : { ...one, lagMs: null },
     );
+  };
   return Promise.all(groupIds.map((groupId) => overviewOf({ broker, aged }, groupId, shows)));
 }
 
@@ -258,9 +260,6 @@ function partitionOf(
 /** With the age of the first record that waits, as its leader tells it. */
 async function withAge(broker: Broker, one: GroupPartition, now: number): Promise<GroupPartition> {
   const { topic, partition, highWatermark, lag } = one;
-  // A partition without a leader would be waited for.
-  if (broker.cluster.leaderOf(topic, partition) === null) return { ...one, lagMs: null };
-  if (lag === 0) return one;
   const at = { offset: highWatermark - lag };
   const [found] = await broker.records.listOffsets([{ topic, partition, at }], {
     isolation: "uncommitted",
