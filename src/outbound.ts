@@ -18,6 +18,7 @@ import { Buffer, isUtf8 } from "node:buffer";
 import { BlockList, isIP } from "node:net";
 import type { Duplex } from "node:stream";
 import { sendOnce } from "./deno-resends.ts";
+import { messageOf } from "./errors.ts";
 import { boundInterim } from "./interim-answers.ts";
 import { unbracketed } from "./hosts.ts";
 import { abortAfter, within, type World } from "./world.ts";
@@ -131,7 +132,7 @@ export class Outbound {
       if (cause instanceof OutboundError) throw cause;
       if (late.signal.aborted)
         throw new OutboundError("timeout", `${url.host} did not answer within ${timeoutMs} ms`);
-      const why = `Cannot reach ${url.host}: ${(cause as Error).message}`;
+      const why = `Cannot reach ${url.host}: ${messageOf(cause)}`;
       throw new OutboundError("unreachable", why, { cause });
     } finally {
       signal.removeEventListener("abort", end);

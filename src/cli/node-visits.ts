@@ -2,6 +2,7 @@
 //
 // Promise: a node that does not answer costs seconds, and is told of with the reason.
 
+import { messageOf } from "../errors.ts";
 import { abortAfter, systemWorld } from "../world.ts";
 import { isObject, jsonOrNull } from "../parsed-json.ts";
 import { Client, describeProblem, type Target } from "./client.ts";
@@ -74,6 +75,6 @@ export async function askAt(target: Target | null, path: string): Promise<Told> 
     return { ok: false, why: describeProblem(status, json, target.url), status };
   } catch (thrown) {
     const silence = `No answer from ${target.url} within ${patienceMs / 1000} s`;
-    return { ok: false, why: late.signal.aborted ? silence : (thrown as Error).message };
+    return { ok: false, why: late.signal.aborted ? silence : messageOf(thrown) };
   }
 }

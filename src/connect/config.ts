@@ -6,6 +6,8 @@
 // Promise: as in Kafka Connect, a configuration is texts under names, and names that the table does not have are passed
 // over (they belong to converters, transforms, or the Java connector from which it was pasted).
 
+import { messageOf } from "../errors.ts";
+
 /** A configuration as it is written. */
 export type RawConfig = Readonly<Record<string, string>>;
 
@@ -131,7 +133,7 @@ export function faultOf(make: () => unknown): string | null {
     make();
     return null;
   } catch (thrown) {
-    return (thrown as Error).message;
+    return messageOf(thrown);
   }
 }
 
@@ -163,7 +165,7 @@ export function parseConfig<Table extends ConfigTable>(
       values[name] = valueOf(row, given);
     } catch (thrown) {
       const found = given && row.type !== "PASSWORD" ? `, got ${JSON.stringify(given)}` : "";
-      errors[prefix + name] = [`${prefix}${name} ${(thrown as Error).message}${found}`];
+      errors[prefix + name] = [`${prefix}${name} ${messageOf(thrown)}${found}`];
     }
   }
   if (Object.keys(errors).length > 0) throw new ConfigError(errors);

@@ -14,7 +14,7 @@ import {
   type Settlement,
 } from "../broker/shares.ts";
 import { placeOf } from "../cluster/initial-members.ts";
-import { granted } from "../errors.ts";
+import { granted, messageOf } from "../errors.ts";
 import { waitOutDebt } from "../security/debt.ts";
 import { callerFor } from "../security/owners.ts";
 import type { RateName } from "../security/quota-table.ts";
@@ -113,7 +113,7 @@ export class Driver {
       } catch (thrown) {
         // The history is its successor's too.
         if (this.#stop.signal.aborted) break;
-        this.#history.cannotLease((thrown as Error).message, world.now());
+        this.#history.cannotLease(messageOf(thrown), world.now());
         await this.#waitAfter(thrown);
       }
     }

@@ -9,7 +9,7 @@ import type { Caller } from "../authorize.ts";
 import { partitionOfKey, shareStateTopic } from "../broker/coordinators.ts";
 import { fullAmong } from "../broker/full-nodes.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
-import { Fault, granted } from "../errors.ts";
+import { Fault, granted, messageOf } from "../errors.ts";
 import { majorityOf } from "../majority.ts";
 import { Outbound } from "../outbound.ts";
 import { seal, unseal } from "../sealed-secrets.ts";
@@ -270,7 +270,7 @@ function unsealing<T>(open: () => T): T {
   try {
     return open();
   } catch (cause) {
-    throw new Fault("invalid_config", `Cannot read the subscription: ${(cause as Error).message}`);
+    throw new Fault("invalid_config", `Cannot read the subscription: ${messageOf(cause)}`);
   }
 }
 

@@ -2,6 +2,7 @@
 // data may take any time.
 
 import { parseAnyNames } from "../bytes/numeric-names.ts";
+import { messageOf } from "../errors.ts";
 import { parseExact } from "./exact-json.ts";
 
 /** Both methods throw Mismatch. */
@@ -39,7 +40,7 @@ export function parseValue(
   try {
     return mayRound.test(json) ? parseExact(json, keep) : parseAnyNames(json);
   } catch (thrown) {
-    throw new Mismatch(`must be JSON (${(thrown as Error).message})`);
+    throw new Mismatch(`must be JSON (${messageOf(thrown)})`);
   }
 }
 

@@ -6,6 +6,7 @@
 // reached, the error is an ordinary one. Left to others: each format's mapping to Connect's schemas.
 
 import { bytesOf } from "../../bytes/unicode.ts";
+import { messageOf } from "../../errors.ts";
 import {
   frame,
   schemaPathIn,
@@ -225,6 +226,6 @@ function coded<T>(work: () => T): T {
     return work();
   } catch (thrown) {
     if (thrown instanceof Mismatch) throw thrown;
-    throw new Mismatch(`does not fit its schema (${(thrown as Error).message})`);
+    throw new Mismatch(`does not fit its schema (${messageOf(thrown)})`);
   }
 }

@@ -1,6 +1,7 @@
 // The first records that a connector would write, behind its transforms and as plain JSON. Nothing is written or committed.
 
 import type { Client } from "../../../edge/client/client.ts";
+import { messageOf } from "../../errors.ts";
 import type { TaskContext } from "../../jobs/task.ts";
 import { topicNameFault } from "../../legal-topic-name.ts";
 import { parseConfig, type RawConfig } from "../config.ts";
@@ -69,7 +70,7 @@ async function rehearsal({ module, raw, context }: Instance, { client }: TaskCon
     try {
       if (module.type === "source") await own.encode(record);
     } catch (thrown) {
-      const why = (thrown as Error).message;
+      const why = messageOf(thrown);
       context.warn("converters", `A task could not write this to ${record.topic}: ${why}`);
     }
   };

@@ -9,6 +9,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import process from "node:process";
+import { messageOf } from "../../errors.ts";
 import { isBelow, realOf } from "../../jobs/folders.ts";
 import { isSealed, keyFile, unseal } from "../../sealed-secrets.ts";
 import { ConfigError, type ConfigTable, type RawConfig } from "../config.ts";
@@ -59,7 +60,7 @@ export function reveal(
       if (hidden.includes(name)) secrets.push(value, ...secretsIn(value));
       return [name, value] as const;
     } catch (thrown) {
-      throw new ConfigError({ [name]: [`${name}: ${(thrown as Error).message}`] });
+      throw new ConfigError({ [name]: [`${name}: ${messageOf(thrown)}`] });
     }
   });
   return { raw: Object.fromEntries(entries), redact: redactorOf(secrets) };

@@ -1,5 +1,6 @@
 // Avro schema text to its model. Defaults are not looked at here: registries hold many schemas with wrong ones.
 
+import { messageOf } from "../../errors.ts";
 import { isJsonObject, parseExact, shown } from "../exact-json.ts";
 import { InvalidSchema, type SchemaSource } from "../format.ts";
 import {
@@ -76,7 +77,7 @@ function jsonOf(text: string): unknown {
     );
   } catch (thrown) {
     return fail(
-      `An Avro schema must be JSON: ${(thrown as Error).message}. Protobuf needs "schemaType": "PROTOBUF"`,
+      `An Avro schema must be JSON: ${messageOf(thrown)}. Protobuf needs "schemaType": "PROTOBUF"`,
     );
   }
 }

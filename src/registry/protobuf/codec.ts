@@ -23,6 +23,7 @@ import { nestedTypes } from "@bufbuild/protobuf/reflect";
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { AnySchema, hasCustomJsonRepresentation, isWrapperDesc } from "@bufbuild/protobuf/wkt";
 import { scaled } from "../../bytes/decimal.ts";
+import { messageOf } from "../../errors.ts";
 import { parseIsoTime } from "../../iso-time.ts";
 import {
   Mismatch,
@@ -292,5 +293,4 @@ function itemsOf(
   return [{ step: null, item: value, alone: value }];
 }
 
-const invalid = (thrown: unknown): Mismatch =>
-  new Mismatch(`is invalid: ${(thrown as Error).message}`);
+const invalid = (thrown: unknown): Mismatch => new Mismatch(`is invalid: ${messageOf(thrown)}`);

@@ -1,5 +1,6 @@
 // What a query runs with in its Worker: the functions of plugins, its settings, and a count of the rows that went wrong.
 
+import { messageOf } from "../../errors.ts";
 import { functionFiles } from "../../plugin-files.ts";
 import type { TaskContext } from "../../jobs/task.ts";
 import type { Settings } from "../catalogue.ts";
@@ -42,7 +43,7 @@ export function newTroubleLog(): Pick<RunEnvironment, "log" | "takeTrouble"> {
     },
     takeTrouble() {
       if (last === null) return null;
-      const message = (last as Error).message.slice(0, 500);
+      const message = messageOf(last).slice(0, 500);
       last = null;
       return count === 1
         ? `A record was left out, or a value made null: ${message}`

@@ -6,6 +6,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { setMember } from "../../../bytes/numeric-names.ts";
+import { messageOf } from "../../../errors.ts";
 import { oldKeyHeader, unavailableHeader } from "../../change-event.ts";
 import {
   optional,
@@ -250,7 +251,7 @@ export class TableEvents {
       );
     } catch (cause) {
       const column = `${this.table.id}.${member.name}`;
-      const fault = `Cannot capture a value of ${column}: ${(cause as Error).message}`;
+      const fault = `Cannot capture a value of ${column}: ${messageOf(cause)}`;
       const setting = "event.converting.failure.handling.mode";
       const mode = this.#context.config[setting];
       // With null for their keys, different rows would be one.

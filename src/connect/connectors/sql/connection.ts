@@ -2,6 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import type { ConnectionOptions } from "node:tls";
+import { messageOf } from "../../../errors.ts";
 import { unbracketed } from "../../../hosts.ts";
 import { faultOf, int, password, text, type ConfigOf } from "../../config.ts";
 import type { ConnectorContext } from "../../plugin.ts";
@@ -101,7 +102,7 @@ export async function openDatabase(
     });
   } catch (cause) {
     const cure = "See to connection.url, connection.user and connection.password";
-    throw new Error(`Cannot connect to ${url.host}: ${(cause as Error).message}. ${cure}`, {
+    throw new Error(`Cannot connect to ${url.host}: ${messageOf(cause)}. ${cure}`, {
       cause,
     });
   }

@@ -4,6 +4,7 @@
 // differ in it: rows of the same time come together, or again. Rows that no position can reach are told by a warning.
 
 import { isDeepStrictEqual } from "node:util";
+import { messageOf } from "../../../errors.ts";
 import { batchEnd } from "../../batches.ts";
 import { dayMs } from "../../converters/value-text.ts";
 import { int64, logical, scaleOf, structSchema, type Schema } from "../../data.ts";
@@ -103,7 +104,7 @@ export class Poll {
       this.#searches = false;
       this.#warn(
         "search",
-        `polling goes on, but unread rows are no longer looked for: ${(thrown as Error).message}`,
+        `polling goes on, but unread rows are no longer looked for: ${messageOf(thrown)}`,
       );
     }
   }

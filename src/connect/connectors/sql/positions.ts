@@ -3,6 +3,7 @@
 // Promise: a position moves in the transaction that writes the rows, and only from where this task last saw it. So a task
 // that slept while another went on finds no row to move, and writes nothing; and after any crash the target says what it has.
 
+import { messageOf } from "../../../errors.ts";
 import type { Origin, SinkRecord } from "../../data.ts";
 import {
   inTransaction,
@@ -122,7 +123,7 @@ async function tableOf(database: Database, path: readonly string[]): Promise<str
     // PostgreSQL refuses the second of two tasks that make it at once.
     if ((await findTable(database, path)) !== null) return table;
     const cure = `Have it made (${create}), or set offsets.table to nothing for at least once`;
-    throw new Error(`Cannot make the table of positions: ${(cause as Error).message}. ${cure}`, {
+    throw new Error(`Cannot make the table of positions: ${messageOf(cause)}. ${cure}`, {
       cause,
     });
   }
