@@ -7,6 +7,7 @@
 // A partition whose leader is gone is told of as this node knows it, which may be as empty, and with lagMs null.
 
 import { namesOf } from "../app-names.ts";
+import { isSinkGroup } from "../connector-names.ts";
 import type { Refusal } from "../errors.ts";
 import { readAssignment } from "../groups/consumer-protocol.ts";
 import type { DescribedGroup, OfTopic, PartitionOffset } from "../groups/requests.ts";
@@ -151,8 +152,7 @@ function wholeTopics(broker: Broker, group: DescribedGroup, committed: readonly 
     return group.type === "consumer" ? group.members.flatMap(({ topics }) => topics) : [];
   const hasSubscribed = group.type !== "classic" || group.protocolType === "consumer";
   // Sinks, apps and queries are no members.
-  const isOfJob =
-    groupId.startsWith("connect-") || broker.topics.named(namesOf(groupId).changelog) !== null;
+  const isOfJob = isSinkGroup(groupId) || broker.topics.named(namesOf(groupId).changelog) !== null;
   return hasSubscribed || isOfJob ? committed : [];
 }
 

@@ -1,5 +1,6 @@
 // rivulet connect: Kafka Connect's REST API and /v1/connectors, for a terminal.
 
+import { groupOf } from "../connector-names.ts";
 import type { LogLine, TaskStatus } from "../jobs/job.ts";
 import { parseExact } from "../registry/exact-json.ts";
 import { word } from "../shell-word.ts";
@@ -113,7 +114,7 @@ export function change(verb: "pause" | "stop" | "resume" | "delete"): Run {
     if (before?.leaves) call.terminal.say(before.leaves);
     if (verb === "delete" && before?.type === "sink")
       call.terminal.say(
-        `Its group stays, and raises ConsumerBehind as it falls behind. Unless the sink is to go on there: rivulet groups delete ${word(`connect-${name}`)}`,
+        `Its group stays, and raises ConsumerBehind as it falls behind. Unless the sink is to go on there: rivulet groups delete ${word(groupOf(name))}`,
       );
     return 0;
   };

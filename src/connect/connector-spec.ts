@@ -30,8 +30,6 @@ export const mask = "********";
 
 export const tasksMax = 256;
 
-export const groupOf = (name: string): string => `connect-${name}`;
-
 /** A dot would collide with an underscore, so it counts among the characters that need the hash. */
 export function offsetsTopicOf(name: string): string {
   const legal = name.replaceAll(/[^\w-]/g, "_");

@@ -7,6 +7,7 @@
 //
 // Promise: a sweep writes a bounded batch and goes on soon; a group without members and offsets goes with it.
 
+import { isSinkGroup } from "../connector-names.ts";
 import { limits } from "../limits.ts";
 import { groupTombstones, subscribedTopics, tombstoneOf } from "./administration.ts";
 import { consumerState, followReplicas } from "./consumer/assignment.ts";
@@ -66,7 +67,7 @@ function* expiredOffsets(
   if (read === null || (phase !== "Empty" && phase !== "Stable")) return;
   const since = emptySince(turn, groupId);
   // The group of a sink has no members even while it runs: it commits anew once an hour, and not while its target is away.
-  const keptMsMin = groupId.startsWith("connect-") ? limits.connectorKeptMsMin : 0;
+  const keptMsMin = isSinkGroup(groupId) ? limits.connectorKeptMsMin : 0;
   const retentionMs = Math.max(turn.retentionMs(), keptMsMin);
   for (const [topic, offsets] of topics) {
     // A node may not know a new topic yet; one that is unknown for so long was deleted.

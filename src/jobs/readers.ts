@@ -1,6 +1,7 @@
 // The groups in which jobs keep their progress without being members, for whoever watches their lag.
 
-import { groupOf, type ConnectorSpec } from "../connect/connector-spec.ts";
+import { type ConnectorSpec } from "../connect/connector-spec.ts";
+import { groupOf } from "../connector-names.ts";
 import type { PersistentQuery } from "../sql/catalogue.ts";
 import { appOf } from "../sql/server/stored-catalogue.ts";
 import type { JobSpec } from "./job.ts";

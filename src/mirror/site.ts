@@ -121,9 +121,8 @@ export async function setSeals(
 }
 
 /** Last stable offsets by partition; null: a leader does not tell. */
-export async function endsOf({ broker }: MirrorParts, name: string): Promise<number[] | null> {
-  const bounds = await broker.records.currentBounds(name);
-  return "ok" in bounds ? null : bounds.map(({ lastStableOffset }) => lastStableOffset);
+export async function endsOf(parts: MirrorParts, name: string): Promise<number[] | null> {
+  return (await boundsOf(parts, name))?.map((one) => one.lastStableOffset) ?? null;
 }
 
 /** endsOf() for who asks about many topics: each that is offline would hold up the others for ten seconds. */
@@ -137,7 +136,10 @@ export async function boundsIfOnline(parts: MirrorParts, name: string) {
   const assignments = controller.state.topic(name)?.assignments ?? [];
   // Each is asked, for that begins the search for its leader.
   const offline = assignments.filter((_, partition) => records.isOffline(name, partition));
-  if (offline.length > 0) return null;
-  const bounds = await records.currentBounds(name);
+  return offline.length > 0 ? null : await boundsOf(parts, name);
+}
+
+async function boundsOf({ broker }: MirrorParts, name: string) {
+  const bounds = await broker.records.currentBounds(name);
   return "ok" in bounds ? null : bounds;
 }

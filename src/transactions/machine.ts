@@ -7,6 +7,7 @@
 // time in its record. Left to others: the states' rules (transitions.ts), writing markers (broker), log and clock
 // (src/coordinator).
 
+import { isConnectorFence } from "../connector-names.ts";
 import { charBytes } from "../coordinator/char-bytes.ts";
 import type { Decision, Machine, Moment, Ticket } from "../coordinator/machine.ts";
 import { nodeIsFull, NodeRoom, Usage } from "../coordinator/node-room.ts";
@@ -495,7 +496,7 @@ function sweep(turn: Turn): void {
 /** An idle sink uses its fence once an hour. Had it expired, the sink would deliver its next records twice. */
 function lifeMsOf(id: string, expirationMs: number): number {
   if (isInternalId(id)) return limits.idempotencyKeyAgeMsMax;
-  return Math.max(expirationMs, id.startsWith("connector-") ? limits.connectorKeptMsMin : 0);
+  return Math.max(expirationMs, isConnectorFence(id) ? limits.connectorKeptMsMin : 0);
 }
 
 function remindOfSweep(turn: Turn): void {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 
-import { groupOf } from "../../src/connect/connector-spec.ts";
+import { groupOf } from "../../src/connector-names.ts";
 import { Club } from "./club.ts";
 import { subscriptionOf } from "./members.ts";
 

@@ -9,10 +9,11 @@
 
 import type { AtomicRecord, Client, Start } from "../../../edge/client/client.ts";
 import { parseAnyNames } from "../../bytes/numeric-names.ts";
+import { groupOf } from "../../connector-names.ts";
 import { findTopic, unless } from "../../jobs/client-errors.ts";
 import { Fault } from "../../errors.ts";
 import { fenceIdOf } from "../../jobs/fence.ts";
-import { groupOf, offsetsTopicOf, tasksMax } from "../connector-spec.ts";
+import { offsetsTopicOf, tasksMax } from "../connector-spec.ts";
 import type { Origin } from "../data.ts";
 import { positionKey, type Position } from "../plugin.ts";
 

@@ -22,7 +22,7 @@ const waitMs = { first: 10_000, further: 1_000 } as const;
 export async function preview(instance: Instance, host: TaskContext): Promise<PreviewRecord[]> {
   const { module, pipeline } = instance;
   const plain = await Pipeline.open(decimalFormats(instance), host);
-  const rehearse = await rehearsal(instance, host);
+  const rehearse = module.type === "source" ? await rehearsal(instance, host) : null;
   const over = new AbortController();
   const shown: PreviewRecord[] = [];
   let dropped = 0;
@@ -46,7 +46,7 @@ export async function preview(instance: Instance, host: TaskContext): Promise<Pr
       }
       const fault = module.type === "source" ? topicNameFault(record.topic) : null;
       if (fault !== null) throw new Error(`Cannot name a topic so: ${fault}`);
-      await rehearse(record);
+      await rehearse?.(record);
       if (shown.push(await show(plain, record)) === recordsMax) return over.abort();
       timer.cancel();
       timer = host.world.setTimer(waitMs.further, late.resolve);
@@ -59,7 +59,7 @@ export async function preview(instance: Instance, host: TaskContext): Promise<Pr
 }
 
 /** Warns of a record that a source's own converters refuse. The registry is asked all but to take a new schema. */
-async function rehearsal({ module, raw, context }: Instance, { client }: TaskContext) {
+async function rehearsal({ raw, context }: Instance, { client }: TaskContext) {
   const fetch: Client["fetch"] = async (path, init) =>
     init?.method === "POST" && path.includes("/versions?")
       ? Response.json({ id: 0 })
@@ -68,7 +68,7 @@ async function rehearsal({ module, raw, context }: Instance, { client }: TaskCon
   const own = await Pipeline.open(Object.fromEntries(converters), { client: { fetch } });
   return async (record: ConnectRecord): Promise<void> => {
     try {
-      if (module.type === "source") await own.encode(record);
+      await own.encode(record);
     } catch (thrown) {
       const why = messageOf(thrown);
       context.warn("converters", `A task could not write this to ${record.topic}: ${why}`);

@@ -7,6 +7,7 @@
 // commits up to that record first: its next tries repeat nothing, and whoever moves the offset past it loses nothing else.
 
 import type { AtomicRecord, Fence, Topic } from "../../../edge/client/client.ts";
+import { groupOf } from "../../connector-names.ts";
 import { lacksTopic } from "../../jobs/client-errors.ts";
 import { topicOrNew } from "../../jobs/derived-topics.ts";
 import type { Task } from "../../jobs/task.ts";
@@ -14,7 +15,7 @@ import { deadLetterConfigs } from "../../own-configs.ts";
 import { portions } from "../../portions.ts";
 import { positionsPerRequestMax } from "../../records/cursor.ts";
 import { parseConfig } from "../config.ts";
-import { groupOf, sinkSettings, type ConnectorSpec } from "../connector-spec.ts";
+import { sinkSettings, type ConnectorSpec } from "../connector-spec.ts";
 import type { Origin } from "../data.ts";
 import type { Sink, SinkPartition, SinkWriter } from "../plugin.ts";
 import { assign, placeOf, readBy, seenBySink, shapeOf, topicsOf } from "./assignment.ts";

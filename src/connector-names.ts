@@ -1,0 +1,9 @@
+// What a connector calls its group and its fences. The coordinators know them by these names, and keep them longer.
+
+/** The group that hears a sink's positions. It never has members. */
+export const groupOf = (sink: string): string => `connect-${sink}`;
+
+export const isSinkGroup = (groupId: string): boolean => groupId.startsWith(groupOf(""));
+
+/** Of a transactional id, as fenceIdOf() in jobs/fence.ts makes it. */
+export const isConnectorFence = (id: string): boolean => id.startsWith("connector-");
