@@ -45,6 +45,11 @@ test("a learner whose promotion only a restored disk had counts as no voter (see
   expect(() => simulateController(options)).not.toThrow();
 }, 120_000);
 
+test("a copy from before a change of addresses rejoins by --join (seed 87203515)", () => {
+  const episodes = ["renumber", "readElsewhere", "restore", "loseDisk"] as const;
+  expect(() => simulateController({ seed: 87203515, episodes })).not.toThrow();
+}, 120_000);
+
 test("a change that waits at a node which learns of its older folder may be tried again", () => {
   expect(() => simulateController({ seed: 9, episodes: ["restore"] })).not.toThrow();
 }, 120_000);

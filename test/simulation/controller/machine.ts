@@ -19,6 +19,7 @@ import { journalFolder, readIdentity } from "../../../src/node/data-folder.ts";
 import { writePeers } from "../../../src/node/known-peers.ts";
 import { MemoryMeeting } from "../../../src/node/memory-peers.ts";
 import { startNode, type NodeOptions, type RunningNode } from "../../../src/node/node.ts";
+import type { PeerOptions } from "../../../src/node/peering.ts";
 import { readNotices, readOrder } from "../../../src/node/recovering.ts";
 import { forgetRefusal } from "../../../src/node/refused-folder.ts";
 import { ReadErrors } from "../../journal/read-errors.ts";
@@ -27,7 +28,7 @@ import { Stream } from "../../world/random.ts";
 import { ProcessWorld } from "../../world/virtual-time.ts";
 import { VirtualWorld } from "../../world/virtual-world.ts";
 import { regionOfNode } from "../distances.ts";
-import { KafkaDoor } from "./doors.ts";
+import { askHttp, KafkaDoor } from "./doors.ts";
 import type { Site } from "./site.ts";
 
 export interface FolderCopy {
@@ -68,6 +69,8 @@ export class Machine {
   replacedAt = 0;
   /** When the copy was made that it got last. */
   copiedAt = Infinity;
+  /** Its next start has a real --join. pointAtOthers() is lost where a node rewrites peers.json before it begins anew. */
+  hasJoin = false;
   readonly copies: FolderCopy[] = [];
   readonly readErrors: ReadErrors;
   readonly #site: Site;
@@ -236,6 +239,8 @@ export class Machine {
   #options(world: ProcessWorld): NodeOptions {
     const { network } = this.#site;
     const { address: port, region, replaces } = this;
+    const joining = this.hasJoin && joiningOf(this.#site.machines.filter((one) => one !== this));
+    this.hasJoin = false;
     const current = () => this.#currentStore();
     const memory = {
       get disk() {
@@ -252,7 +257,7 @@ export class Machine {
       acceptLoss: this.acceptsLoss,
       storage: { dir: this.#dir, journal: memory },
       http: { host: "memory", port, loopback: true },
-      peer: { ...new MemoryMeeting(network).place(port), region, replaces },
+      peer: { ...new MemoryMeeting(network).place(port), region, replaces, ...joining },
       network: network.forProcess(port, world, region),
       serve: ({ door }) => {
         if (world.alive) this.door = door;
@@ -289,4 +294,22 @@ export class Machine {
   #say(what: string): void {
     this.#site.trace(`m${this.port} ${what.replaceAll(this.#dir, "DIR")}`);
   }
+}
+
+/** --join with the URL of each of these. */
+function joiningOf(others: readonly Machine[]): Pick<PeerOptions, "join" | "fetch"> {
+  const urlOf = ({ port }: Machine) => `http://m${port}`;
+  return {
+    join: others.map(urlOf),
+    async fetch(url) {
+      const { origin, pathname } = new URL(url);
+      const { door } = others.find((one) => urlOf(one) === origin)!;
+      if (door === null) throw new Error("Connection refused");
+      const headers = { "rivulet-consistency": "local" };
+      const { status, text } = await askHttp(door, pathname, { method: "GET", headers });
+      // The stream of a real Response does not run in virtual time.
+      const body = [new TextEncoder().encode(text)];
+      return { status, ok: status === 200, headers: new Headers(), body } as unknown as Response;
+    },
+  };
 }

@@ -103,7 +103,8 @@ function restart({ ledger }: Scene, machine: Machine): void {
     ledger.lose([machine], () => machine.replaceFolder(null), machine.replacedAt);
   }
   if (machine.failure?.code === "invalid_config") machine.durability = "full";
-  if (machine.failure !== null) machine.pointAtOthers();
+  machine.hasJoin = machine.failure !== null;
+  if (machine.hasJoin) machine.pointAtOthers();
   machine.start();
 }
 
