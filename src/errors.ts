@@ -227,6 +227,9 @@ export class Fault extends Error {
 
 export const stoppingFault = (): Fault => new Fault("shutting_down", "The node is stopping");
 
+export const isFull = (thrown: unknown): thrown is Fault & { code: "storage_full" } =>
+  thrown instanceof Fault && thrown.code === "storage_full";
+
 export const isDamaged = (thrown: unknown): thrown is Fault & { code: "storage_damaged" } =>
   thrown instanceof Fault && thrown.code === "storage_damaged";
 

@@ -13,7 +13,7 @@ import { open, readdir, rm, stat, statfs, truncate } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { randomBytes } from "node:crypto";
 import type { SlabPool } from "../bytes/slab.ts";
-import { Fault } from "../errors.ts";
+import { isFull } from "../errors.ts";
 import { throwUnlessAbsent } from "../file-presence.ts";
 import { limits } from "../limits.ts";
 import { syncName } from "./file-sync.ts";
@@ -103,7 +103,7 @@ export class FileDisk implements Disk {
 
   /** The next try finds the ballast's room. */
   async #refused(fault: unknown): Promise<never> {
-    if (fault instanceof Fault && fault.code === "storage_full") {
+    if (isFull(fault)) {
       // What waits to be written or sealed has the room first.
       this.#doubt ??= { freeBytes: this.#ballastBytes, looksUntilTrial: 3 };
       this.#ballastBytes = 0;

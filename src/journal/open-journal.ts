@@ -8,7 +8,7 @@
 
 import { assert } from "../assert.ts";
 import type { SlabPool } from "../bytes/slab.ts";
-import { Fault } from "../errors.ts";
+import { Fault, isFull } from "../errors.ts";
 import type {
   FoundTimestamp,
   Journal,
@@ -522,9 +522,6 @@ class OpenJournal implements Journal {
     await this.#disk.close();
   }
 }
-
-const isFull = (error: unknown): error is Fault =>
-  error instanceof Fault && error.code === "storage_full";
 
 function stateGivenUp({ logId }: ReplicaLog, { index, number }: StatePart): Fault {
   const detail = `Cannot save part ${number} of the state of ${logId} at ${index}: a write failed meanwhile, begin with part 0`;

@@ -12,7 +12,7 @@
 // no new record gets an index that a copy has seen; an older one goes
 // when the newer is durable. Left to others: which logs need one (consensus/state-store.ts), what the bytes mean.
 
-import { Fault, isDamaged } from "../errors.ts";
+import { Fault, isDamaged, isFull } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { logIndex, type LocalReplicaId, type LogIndex } from "../quantities.ts";
 import { isIoError } from "./bad-sectors.ts";
@@ -245,7 +245,7 @@ export class OpenStateCopies implements StateCopies {
     const done = this.#jobs.then(() => this.#keep(log, indexMin));
     this.#jobs = done.catch(() => undefined);
     await done.catch((error: unknown) => {
-      if (!(error instanceof Fault) || error.code !== "storage_full") throw error;
+      if (!isFull(error)) throw error;
     });
   }
 
@@ -291,14 +291,14 @@ export class OpenStateCopies implements StateCopies {
   }
 
   async #keep(log: ReplicaLog, indexMin: number): Promise<void> {
-    const { files, isFull } = this.#parts;
+    const { files } = this.#parts;
     // One that cannot be read is written anew.
     const found = this.#whole.has(log)
       ? null
       : await files.find(log).catch(() => "unread" as const);
     if (found !== "unread" && found?.isGivenUp === false && found.index >= indexMin)
       return void this.#whole.set(log, found.index);
-    if (log.dropped || isFull()) return;
+    if (log.dropped || this.#parts.isFull()) return;
     const index = log.snapshotIndex;
     // It may be whole and have this name: it is overwritten only by a state that can be read.
     if (found === "unread") for await (const _ of this.#partsAt(log, index));
