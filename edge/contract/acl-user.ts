@@ -6,7 +6,7 @@ const looksLikePattern = (name: string): boolean =>
 
 /** A certificate's subject has commas too, and "User:" before the whole says that it is one name. */
 const looksLikeList = (typed: string): boolean =>
-  typed.includes(",") && !typed.includes("=") && typed.lastIndexOf("User:") !== 0;
+  /,\s*User:/.test(typed) || (typed.includes(",") && !/^User:|=/.test(typed));
 
 /** Taken for a user's name, a denial for a group, a list or a pattern would protect nothing. Null: it is a name. */
 export function aclUserFault(typed: string): string | null {

@@ -32,7 +32,7 @@ test("local.key makes the first key; keys and ACLs are added, rotated and revoke
   );
   for (const name of ["*@corp", "User:*@corp", "dev-*@corp", "shop-*"])
     expect((await run(`acl add ${name} --deny read --topic t`)).err).toContain("no patterns");
-  for (const name of ["user:ann", "ann,bob", "User:ann,User:bob"])
+  for (const name of ["user:ann", "ann,bob", "User:ann,User:bob", "User:CN=ann,User:CN=bob"])
     expect((await run(`acl add ${name} --deny read --topic t`)).err).toContain('"User:"');
   for (const name of ["User:user:ann", "User:Doe,Ann@corp", "CN=ann,O=shop"])
     expect((await run(`acl add ${name} --deny write --topic t`)).code).toBe(0);
