@@ -15,7 +15,7 @@
 import { hardStateOf, type RawNode } from "../../raft/index.ts";
 import type { ConfState, Entry, Message, Snapshot } from "../../raft/types.ts";
 import { assert } from "../assert.ts";
-import { Fault } from "../errors.ts";
+import { Fault, isFull } from "../errors.ts";
 import type {
   HardState,
   LogEntry,
@@ -28,6 +28,8 @@ import type {
 } from "../journal/journal.ts";
 import { damageAt, inPlaceOfLost, type Outcomes } from "../journal/lost-entries.ts";
 import { logIndex, offset, term, type LogIndex, type Offset, type Term } from "../quantities.ts";
+import type { Timer } from "../world.ts";
+import { storageRetryMs } from "./append-quota.ts";
 import { Applier } from "./applier.ts";
 import { committedIn } from "./committed-index.ts";
 import { Configurations } from "./configurations.ts";
@@ -77,6 +79,7 @@ export class DurableLog {
   /** Why the core's entries or snapshot were not written. Until what is known here follows the journal again nothing is
    *  written: the commit index and the changes of members would speak of a log that is not on the disk. */
   #failure: { readonly error: unknown } | null = null;
+  #nextCut: Timer | null = null;
 
   constructor(parts: DurableLogParts) {
     this.#parts = parts;
@@ -89,7 +92,7 @@ export class DurableLog {
     this.configurations = new Configurations(this.#stored.configuration, initial);
     this.#witnessed = this.#stored.lastTime;
     this.starts = new LogStarts(journal, replica, {
-      save: (cutIndex) => this.states.save(cutIndex),
+      save: (cutIndex) => this.#saveForCut(cutIndex),
       committed: () => this.#lastToCut(),
     });
     this.feed = new Applier({
@@ -306,6 +309,20 @@ export class DurableLog {
       void write.copy?.close();
       this.#writes -= 1;
       if (this.#writes === 0) this.#idle();
+    }
+  }
+
+  /** Nobody asks a follower a second time, and a quiet log applies nothing more: the deleted records would keep their room. */
+  async #saveForCut(cutIndex: LogIndex): Promise<void> {
+    this.#nextCut?.cancel();
+    try {
+      await this.states.save(cutIndex);
+    } catch (error) {
+      if (isFull(error) && !this.isAlone)
+        this.#nextCut = this.#parts.context.world.setTimer(storageRetryMs, () => {
+          if (this.feed.stopped === null) this.starts.applyLogStart();
+        });
+      throw error;
     }
   }
 

@@ -103,3 +103,25 @@ test("a state that is to be saved behind a refused write that no core hears of i
   await log.write({ replica: number, entries: [] }).catch(() => undefined);
   expect(await log.states.save().catch((error: unknown) => error)).toBe(full);
 });
+
+test("a follower whose disk had no room for the cut of a quiet log cuts it when there is some", async () => {
+  const cluster = await TestCluster.of(3);
+  cluster.group("g");
+  const { replica } = cluster.on(1);
+  await cluster.until(replica.lead());
+  await cluster.say(cluster.node(1), ["a", "b", "c"]);
+  await cluster.world.run(1_000);
+  const { store, journal } = cluster.node(3);
+  const { replica: follower, machine } = cluster.on(3);
+  // The entry fits, the state does not.
+  machine.padding = [new Uint8Array(200_000)];
+  store.disk.capacityBytes = store.disk.usedBytes() + 100_000;
+  const start = { index: logIndex(3), prevTerm: replica.role.term, offset: offset(0) };
+  expect(await cluster.until(replica.advanceLogStart(start))).toEqual({ ok: true });
+  await cluster.world.run(3_000);
+  const stored = journal.state(follower.number);
+  expect([follower.logStart.index, stored.logStart.index]).toEqual([logIndex(3), logIndex(1)]);
+  store.disk.capacityBytes = Number.MAX_SAFE_INTEGER;
+  await cluster.world.run(10_000);
+  expect(stored.logStart).toEqual(start);
+});
