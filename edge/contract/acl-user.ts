@@ -16,7 +16,9 @@ export function aclUserFault(typed: string): string | null {
     return `An ACL has one user: add it for each. A single name with a comma needs "User:" before it`;
   if (/^user:/i.test(typed) && !typed.startsWith("User:"))
     return `The prefix must be "User:", or left out. For a user called ${typed}, give User:${typed}`;
-  if (looksLikePattern(typed.replace(/^User:/, "")))
+  const name = typed.replace(/^User:/, "");
+  if (name !== name.trim()) return `There is a space before or after the name in "${typed}"`;
+  if (looksLikePattern(name))
     return `There are no patterns of users, such as ${typed}: add the ACL for each user, or for * alone`;
   return null;
 }

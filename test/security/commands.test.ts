@@ -4,6 +4,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { aclUserFault } from "../../edge/contract/acl-user.ts";
 import { createLog } from "../../src/node/logs.ts";
 import { systemWorld } from "../../src/world.ts";
 import { runLine } from "../cli/memory-terminal.ts";
@@ -34,6 +35,8 @@ test("local.key makes the first key; keys and ACLs are added, rotated and revoke
     expect((await run(`acl add ${name} --deny read --topic t`)).err).toContain("no patterns");
   for (const name of ["user:ann", "ann,bob", "User:ann,User:bob", "User:CN=ann,User:CN=bob"])
     expect((await run(`acl add ${name} --deny read --topic t`)).err).toContain('"User:"');
+  for (const name of ["User: ann", "ann ", " User:ann"])
+    expect(aclUserFault(name)).toContain("There is a space");
   for (const name of ["User:user:ann", "User:Doe,Ann@corp", "CN=ann,O=shop"])
     expect((await run(`acl add ${name} --deny write --topic t`)).code).toBe(0);
   for (const name of ["*", "User:*", "User:Group:ops", "CN=*.example.com", "O=shop,CN=*", "a*b"])
