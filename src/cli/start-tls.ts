@@ -72,7 +72,7 @@ export function namingOptions(
   peer: Pick<PeerOptions, "listen" | "advertisePeer" | "advertiseHttp"> | null,
 ): readonly string[] {
   const [http, kafka] = [parseAddress(options.http), parseAddress(options.kafka)];
-  const isNamed = (host: string): boolean => hasNames(cert, [host.replace(/^\[(.*)\]$/, "$1")]);
+  const isNamed = (host: string): boolean => hasNames(cert, [withoutBrackets(host)]);
   const use: string[] = [];
   if (kafka !== null && (options.kafkaAdvertise ?? options.kafkaGateway) === null) {
     // A client is told the IP address at which it came in, even if --kafka has a name.
@@ -101,6 +101,8 @@ export function filesOf(
     doors: (doors.cert ?? doors.clientCa) === null ? null : new CertificateFiles(doors, clusterTls),
     peers: peers.cert === null ? null : new CertificateFiles(peers),
   };
+  const called = parseAddress(options.advertisePeer ?? options.peer ?? "");
+  if (files.peers !== null && called !== null) files.peers.host = withoutBrackets(called.host);
   if (peer?.secret === null) keepAuthoritiesApart(files);
   return files;
 }
@@ -176,7 +178,7 @@ export function namesOf(options: Options): readonly string[] {
     "127.0.0.1",
     "::1",
   ];
-  const names = all.map((name) => name.toLowerCase().replace(/^\[(.*)\]$/, "$1"));
+  const names = all.map((name) => withoutBrackets(name.toLowerCase()));
   // A certificate's names are ASCII. An empty one, as behind a last comma, makes hasNames() throw.
   const ascii = names.map((name) => (/\P{ASCII}/u.test(name) ? domainToASCII(name) : name));
   // Java and librdkafka drop a last dot before they compare; other clients keep it.
@@ -192,3 +194,5 @@ export function machineAddresses(): readonly string[] {
     .sort((a, b) => a.family.localeCompare(b.family))
     .map(({ address }) => address);
 }
+
+const withoutBrackets = (host: string): string => host.replace(/^\[(.*)\]$/, "$1");

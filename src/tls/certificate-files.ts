@@ -6,13 +6,13 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
-import { certificatesIn, chainEnd } from "../certificate-chain.ts";
+import { certificatesIn, chainEnd, trustedLeaf } from "../certificate-chain.ts";
 import { Fault, messageOf } from "../errors.ts";
 import { contextOf, type ServerTls } from "../sockets/tls.ts";
 import type { PeerTls } from "../transport/peer-auth.ts";
 import type { PeerLog } from "../transport/peer-log.ts";
 import type { World } from "../world.ts";
-import { pairFault, validityOf } from "./certificate.ts";
+import { hasNames, pairFault, validityOf } from "./certificate.ts";
 
 type Part = "cert" | "key" | "ca" | "clientCa";
 type Texts = Partial<Record<Part, string>>;
@@ -27,6 +27,8 @@ const damaged = "it is cut short, or a certificate in it cannot be read";
 export class CertificateFiles implements PeerTls {
   /** Sees the new texts of a reload, and throws if they do not go with another port's. */
   guard: (texts: Texts) => void = () => undefined;
+  /** Of a peer port: the host name or IP address by which the other nodes call it, if that is known. */
+  host: string | null = null;
 
   readonly #paths: CertificatePaths;
   readonly #fallback: ServerTls | null;
@@ -100,6 +102,19 @@ export class CertificateFiles implements PeerTls {
     const why = cert === undefined ? null : whyClientsRefuse(cert, now);
     if (why !== null && whyClientsRefuse(this.cert, now) === null)
       throw new Fault("invalid_config", `Cannot use ${this.#paths.cert}: ${why}`);
+    // Open connections would go on, and nothing would show it until they break.
+    const whyPeers = this.#whyPeersRefuse(texts, now);
+    if (whyPeers !== null && this.#whyPeersRefuse(this.#texts, now) === null)
+      throw new Fault("invalid_config", `Cannot use ${this.#names}: ${whyPeers}`);
+  }
+
+  /** Those that have the same authorities. */
+  #whyPeersRefuse({ cert, ca }: Texts, now: number): string | null {
+    if (cert === undefined || ca === undefined) return null;
+    const leaf = trustedLeaf(cert, ca, now);
+    if (typeof leaf === "string") return leaf;
+    if (this.host === null || hasNames(cert, [this.host])) return null;
+    return `the certificate must name ${this.host}, where the other nodes call this one`;
   }
 
   #warnOfExpiry(now: number, log: PeerLog): void {

@@ -35,6 +35,8 @@ export class PeerLink {
   readonly #createdAt: number;
   /** The code of what was logged since it was last connected. */
   #logged: string | null = null;
+  /** Why TLS has refused its certificate since then, by the runtime's codes. */
+  readonly #certificateFaults = new Set<string>();
 
   constructor(self: Self, peer: Peer, tls: PeerTls | null, events: LinkEvents) {
     this.peer = peer;
@@ -121,8 +123,12 @@ export class PeerLink {
     };
   }
 
-  #log({ code, message }: Fault): void {
-    if (this.#logged === code) return;
+  #log({ code, message, cause }: Fault): void {
+    // A refused certificate has the code of a peer that is down, and mostly follows its restart.
+    const ofCertificate = certificateFaultIn(cause);
+    const isNews = ofCertificate !== null && !this.#certificateFaults.has(ofCertificate);
+    if (this.#logged === code && !isNews) return;
+    if (isNews) this.#certificateFaults.add(ofCertificate);
     this.#logged = code;
     const fields = { node: this.peer.nodeId, code, detail: message };
     this.#self.log.write("warn", "No connection to a peer", fields);
@@ -131,6 +137,13 @@ export class PeerLink {
   #logConnected(protocol: string): void {
     const level = this.#logged === null ? "debug" : "info";
     this.#logged = null;
+    this.#certificateFaults.clear();
     this.#self.log.write(level, "Connected to a peer", { node: this.peer.nodeId, protocol });
   }
+}
+
+/** Such as CERT_HAS_EXPIRED, ERR_TLS_CERT_ALTNAME_INVALID or UNABLE_TO_VERIFY_LEAF_SIGNATURE; null: it is another error. */
+function certificateFaultIn(cause: unknown): string | null {
+  const code = String((cause as NodeJS.ErrnoException | undefined)?.code);
+  return /CERT|SIGNATURE|INVALID_(CA|PURPOSE)/.test(code) ? code : null;
 }

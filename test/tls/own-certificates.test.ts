@@ -5,9 +5,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseAddress } from "../../src/address.ts";
-import { namingOptions } from "../../src/cli/start-tls.ts";
+import { filesOf, namingOptions } from "../../src/cli/start-tls.ts";
 import { doorTls } from "../../src/node/door-tls.ts";
 import { silentLog } from "../../src/node/logs.ts";
+import type { Options } from "../../src/options/table.ts";
 import { CertificateFiles } from "../../src/tls/certificate-files.ts";
 import type { PeerTls } from "../../src/transport/peer-auth.ts";
 import { systemWorld } from "../../src/world.ts";
@@ -111,6 +112,44 @@ test.each(["ca", "clientCa"] as const)(
     expect(files[part]).toStartWith("# A comment");
   },
 );
+
+/** Whether each set of files is taken in turn at the peer port of a node that others call by that address. */
+function peerTakes(advertisePeer: string, first: PeerTls, ...later: PeerTls[]): readonly boolean[] {
+  const peerTlsCa = join(dir, "ca");
+  const put = (tls: PeerTls): void => {
+    write(tls);
+    writeFileSync(peerTlsCa, tls.ca);
+  };
+  put(first);
+  const own = { peerTlsCert: paths.cert, peerTlsKey: paths.key, peerTlsCa, advertisePeer };
+  const peers = filesOf({ tlsCert: null, clientCa: null, ...own } as Options, null).peers!;
+  return later.map((tls) => {
+    put(tls);
+    peers.reload(Date.now(), silentLog);
+    return peers.cert === tls.cert && peers.ca === tls.ca;
+  });
+}
+
+test("a node's certificate and authorities replace those that work only if they go together", () => {
+  const [first, other] = [tlsOf("first"), tlsOf("other")];
+  const halves = [
+    { ...other, ca: first.ca },
+    { ...first, ca: other.ca },
+  ];
+  const both = first.ca + other.ca;
+  const steps = [{ ...first, ca: both }, { ...other, ca: both }, other];
+  expect(peerTakes("127.0.0.1:1", first, ...halves)).toEqual([false, false]);
+  expect(peerTakes("127.0.0.1:1", first, ...steps)).toEqual([true, true, true]);
+  expect(peerTakes("127.0.0.1:1", halves[0], halves[1], first)).toEqual([true, true]);
+});
+
+test("a node's certificate must go on naming the address at which the others call it", () => {
+  const first = tlsOf("first");
+  const taken = ["127.0.0.1:1", "10.0.0.1:1"].flatMap((address) =>
+    peerTakes(address, first, chainedTls({ link, isNameless: true })),
+  );
+  expect(taken).toEqual([false, true]);
+});
 
 const askedAt = (host: string, given = {}) => {
   const ports = { http: "0.0.0.0:1", kafka: `${host}:2`, listen: parseAddress(`${host}:3`)! };

@@ -11,6 +11,8 @@ import { runLine } from "../cli/memory-terminal.ts";
 import { renewedAuthority, tlsOf } from "../transport/certificates.ts";
 
 const [nodes, clients, others] = ["nodes", "clients", "others"].map(tlsOf);
+/** The nodes' file keeps the authority of their certificate: without it, it is not taken. */
+const withOthers = { clients: others.ca, nodes: others.ca + nodes.ca };
 
 function started(secret: string | null) {
   const dir = mkdtempSync(join(tmpdir(), "rivulet-authorities-"));
@@ -38,8 +40,8 @@ for (const file of ["clients", "nodes"] as const)
     node.reload();
     expect(node.reload()).toEqual({ clients: clients.ca, nodes: nodes.ca });
     expect(node.levels).toEqual(["warn"]);
-    node.write(file, others.ca);
-    expect(node.reload()[file]).toBe(others.ca);
+    node.write(file, withOthers[file]);
+    expect(node.reload()[file]).toBe(withOthers[file]);
 
     using guarded = started("secret");
     guarded.write(file, clients.ca + nodes.ca);
@@ -48,7 +50,7 @@ for (const file of ["clients", "nodes"] as const)
 
 test("of two files that change to one authority at once, the second is refused", () => {
   using node = started(null);
-  for (const file of ["clients", "nodes"]) node.write(file, others.ca);
+  for (const [file, pem] of Object.entries(withOthers)) node.write(file, pem);
   expect(node.reload()).toEqual({ clients: others.ca, nodes: nodes.ca });
 });
 

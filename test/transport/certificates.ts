@@ -40,12 +40,14 @@ export function chainedTls({
   linkDays,
   days,
   fromDays,
+  isNameless,
 }: {
   readonly link: "authority" | "node" | "for clients" | "for both" | "for any";
   readonly rootDays?: number;
   readonly linkDays?: number;
   readonly days?: number;
   readonly fromDays?: number;
+  readonly isNameless?: boolean;
 }): PeerTls & { readonly linkCert: string } {
   const [root, middle, node] = [0, 1, 2].map(() =>
     generateKeyPairSync("ec", { namedCurve: "P-256" }),
@@ -61,7 +63,12 @@ export function chainedTls({
   };
   const own = { subject: "node", publicKey: node.publicKey, issuer: middleIssuer };
   const chain = [
-    certificate({ ...own, extensions: nodeNames, days, fromDays }),
+    certificate({
+      ...own,
+      extensions: isNameless ? [purposes(serverAuth)] : nodeNames,
+      days,
+      fromDays,
+    }),
     certificate({
       subject: "link",
       publicKey: middle.publicKey,

@@ -7,6 +7,7 @@ import { PeerRoutes } from "../../src/transport/peer-routes.ts";
 import { lanes, lanesByConnection } from "../../src/transport/transport.ts";
 import { until } from "../world/real-time.ts";
 import { StillWorld } from "../world/virtual-world.ts";
+import { tlsOf } from "./certificates.ts";
 import { addressed, connected, introduce } from "./conformance.ts";
 import { type LoggedMember, startNode } from "./http2-nodes.ts";
 import { textPacket } from "./recorder.ts";
@@ -97,5 +98,32 @@ test("nodes whose machine has stood still keep their lanes", async () => {
   expect(nodes.map(({ transport }) => transport.metrics())).toMatchObject([
     { lanes_broken: 0, lanes_inbound: lanes.length },
     { lanes_broken: 0, lanes_inbound: lanes.length },
+  ]);
+});
+
+test("the log tells that a peer has come back with a certificate that is refused, once", async () => {
+  const world = new StillWorld();
+  spyOn(world, "now").mockImplementation(Date.now);
+  const [tls, timings] = [tlsOf("cluster"), { connectMsMax: 1e9, stallMs: 1e9 }];
+  const [caller, callee] = [
+    await startNode(1, { world, tls, timings }),
+    await startNode(2, { tls }),
+  ];
+  started.push(caller);
+  const peer = addressed(callee);
+  caller.transport.setPeers([peer]);
+  await until(() => caller.told.events.includes("up 2"), "node 2 to be up");
+  await callee.transport.close();
+  const warnings = () => caller.lines.filter(({ level }) => level === "warn");
+  await until(() => warnings().length === 1, "the break to be logged");
+  const listen = { host: peer.host, port: peer.port };
+  started.push(await startNode(2, { tls: tlsOf("other"), listen }));
+  const hellos = spyOn(Http2Wire.prototype, "ask");
+  await until(() => {
+    world.advance(500);
+    return hellos.mock.calls.length > 3 * lanesByConnection.length;
+  }, "several attempts");
+  expect(warnings().slice(1)).toMatchObject([
+    { fields: { detail: expect.stringContaining("certificate") } },
   ]);
 });
