@@ -1,5 +1,6 @@
 // Partitions and configs of the topics that the node makes itself.
 
+import { defaultFactorMax } from "../cluster/layout.ts";
 import {
   auditTopic,
   durableStreamsTopic,
@@ -51,7 +52,16 @@ export const shapeOf = (internalTopic: string): Shape => shapes[internalTopic] ?
 
 /** Of a topic that a write makes. With the defaults, a connector's offsets would expire. */
 export const shapeForWrite = (topic: string): Partial<Shape> =>
-  topic.startsWith("__connect_offsets.") ? table() : {};
+  isConnectorOffsets(topic) ? table() : {};
+
+const isConnectorOffsets = (topic: string): boolean => topic.startsWith("__connect_offsets.");
+
+/** Of a topic that names no factor; null: min(3, machines). `usual` is default.replication.factor, which does not thin out what
+ *  other topics depend on: with one disk all schemas would go, and their ids be given out again. */
+export function factorOf(topic: Configured, usual: number | null): number | null {
+  const isVital = isOwnTable(topic) || isConnectorOffsets(topic.name);
+  return isVital && usual !== null && usual < defaultFactorMax ? null : usual;
+}
 
 export const isCoordinated = (topic: string): boolean =>
   isInternalTopic(topic) && shapeOf(topic) === coordinated;

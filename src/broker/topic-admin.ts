@@ -10,7 +10,7 @@ import type { Assignment, ByMirror, Command, NewCopy } from "../cluster/commands
 import type { Controller } from "../cluster/controller.ts";
 import { submitMsMax } from "../cluster/controller-route.ts";
 import { chosenFactor, defaultFactorMax, hasMajority, idsOf, Layout } from "../cluster/layout.ts";
-import { rulesFault, rulesRefusal } from "../cluster/placement-faults.ts";
+import { partitionsFault, rulesFault, rulesRefusal } from "../cluster/placement-faults.ts";
 import { place } from "../cluster/placement.ts";
 import { ProposedLoads } from "../cluster/proposed-loads.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
@@ -29,7 +29,6 @@ import { uuidV4 } from "../cluster/uuid.ts";
 import { doubted, refusalOf, refuse, type Done, type Refusal } from "../errors.ts";
 import { forNobody } from "../leaving.ts";
 import type { Journal } from "../journal/journal.ts";
-import { limits } from "../limits.ts";
 import { plural } from "../plural.ts";
 import { within, type World } from "../world.ts";
 import type {
@@ -43,7 +42,13 @@ import type {
   TopicView,
 } from "./broker.ts";
 import { avoidedNodes } from "./full-nodes.ts";
-import { refuseUncompacted, shapeForWrite, shapeOf, type Configured } from "./internal-shapes.ts";
+import {
+  factorOf,
+  refuseUncompacted,
+  shapeForWrite,
+  shapeOf,
+  type Configured,
+} from "./internal-shapes.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import { unknownTopic } from "./unknown-names.ts";
 import type { Sessions } from "./sessions.ts";
@@ -341,7 +346,7 @@ export class TopicAdmin {
     const { name, replicas } = wish;
     const refusal = (copy?.replaces ? null : this.#checkName(name)) ?? this.#checkRoom();
     if (refusal !== null) return refusal;
-    const { numPartitions, replicationFactor: usual } = this.#parts.settings;
+    const { numPartitions, replicationFactor } = this.#parts.settings;
     const partitions = replicas?.length ?? asked(wish.partitions) ?? numPartitions;
     const tooMany =
       partitionsFault(name, partitions) ??
@@ -350,6 +355,7 @@ export class TopicAdmin {
     const checked = checkTopicConfigs(name, wish.configs ?? {});
     if (!checked.ok) return checked;
     const layout = this.#layout(checked.values);
+    const usual = factorOf({ name, configs: checked.values }, replicationFactor);
     // The default gives way to the regions: nobody can name a factor for a query's changelog.
     const holds = !("placement.only" in checked.values) || (usual ?? 0) <= layout.machines;
     const factor = replicas?.[0]?.length ?? asked(wish.replicationFactor) ?? (holds ? usual : null);
@@ -573,13 +579,6 @@ function factorFault(
   const within = rules.only === null ? "" : " within placement.only";
   const detail = `Cannot create topic ${name}: the replication factor must be ${machines === 1 ? 1 : `1 to ${machines}`} (the cluster has ${found}${within}), got ${factor}`;
   return refuse("invalid_replication_factor", detail, { members: { nodes: machines } });
-}
-
-function partitionsFault(name: string, partitions: number): Refusal | null {
-  const max = limits.partitionsPerTopicMax;
-  if (Number.isInteger(partitions) && partitions >= 1 && partitions <= max) return null;
-  const detail = `Cannot give topic ${name} partitions: the count must be 1 to ${max}, got ${partitions}`;
-  return refuse("invalid_partitions", detail, { members: { partitionsPerTopicMax: max } });
 }
 
 /** Values checked and canonical, nulls kept. */
