@@ -6,6 +6,7 @@ import { isIP } from "node:net";
 import { hostname, networkInterfaces } from "node:os";
 import { domainToASCII } from "node:url";
 import { addressText, isWildcard, parseAddress } from "../address.ts";
+import { unbracketed } from "../hosts.ts";
 import { ClusterTls } from "../node/cluster-tls.ts";
 import { authorityFile, readOrNull } from "../node/data-folder.ts";
 import { findAuthority, withPatience, type Joining } from "../node/joining.ts";
@@ -72,7 +73,7 @@ export function namingOptions(
   peer: Pick<PeerOptions, "listen" | "advertisePeer" | "advertiseHttp"> | null,
 ): readonly string[] {
   const [http, kafka] = [parseAddress(options.http), parseAddress(options.kafka)];
-  const isNamed = (host: string): boolean => hasNames(cert, [withoutBrackets(host)]);
+  const isNamed = (host: string): boolean => hasNames(cert, [unbracketed(host)]);
   const use: string[] = [];
   if (kafka !== null && (options.kafkaAdvertise ?? options.kafkaGateway) === null) {
     // A client is told the IP address at which it came in, even if --kafka has a name.
@@ -102,7 +103,7 @@ export function filesOf(
     peers: peers.cert === null ? null : new CertificateFiles(peers),
   };
   const called = parseAddress(options.advertisePeer ?? options.peer ?? "");
-  if (files.peers !== null && called !== null) files.peers.host = withoutBrackets(called.host);
+  if (files.peers !== null && called !== null) files.peers.host = unbracketed(called.host);
   if (peer?.secret === null) keepAuthoritiesApart(files);
   return files;
 }
@@ -178,7 +179,7 @@ export function namesOf(options: Options): readonly string[] {
     "127.0.0.1",
     "::1",
   ];
-  const names = all.map((name) => withoutBrackets(name.toLowerCase()));
+  const names = all.map((name) => unbracketed(name.toLowerCase()));
   // A certificate's names are ASCII. An empty one, as behind a last comma, makes hasNames() throw.
   const ascii = names.map((name) => (/\P{ASCII}/u.test(name) ? domainToASCII(name) : name));
   // Java and librdkafka drop a last dot before they compare; other clients keep it.
@@ -194,5 +195,3 @@ export function machineAddresses(): readonly string[] {
     .sort((a, b) => a.family.localeCompare(b.family))
     .map(({ address }) => address);
 }
-
-const withoutBrackets = (host: string): string => host.replace(/^\[(.*)\]$/, "$1");
