@@ -76,7 +76,7 @@ function isOfType(type: JsonType, value: unknown): boolean {
 function numberFaults(schema: Schema, value: number, place: string): string[] {
   const { minimum = -Infinity, maximum = Infinity } = schema;
   if (value >= minimum && value <= maximum) return [];
-  return [`${place} must be ${minimum} to ${maximum}, got ${value}`];
+  return [`${place} must be ${rangeText(minimum, maximum)}, got ${value}`];
 }
 
 function textFaults(schema: Schema, value: string, place: string): string[] {
@@ -88,7 +88,9 @@ function textFaults(schema: Schema, value: string, place: string): string[] {
   }
   const { minLength = 0, maxLength = Infinity, pattern } = schema;
   if (value.length < minLength || value.length > maxLength) {
-    return [`${place} must have ${minLength} to ${maxLength} characters, got ${value.length}`];
+    return [
+      `${place} must have ${rangeText(minLength, maxLength)} characters, got ${value.length}`,
+    ];
   }
   if (pattern !== undefined && !new RegExp(pattern).test(value)) {
     return [`${place} must match ${pattern}, got ${shown(value)}`];
@@ -134,4 +136,9 @@ function objectFaults(
       faults.push(...faultsOf(known, value[name], `${inside}${clipped(name)}`));
   }
   return faults;
+}
+
+function rangeText(min: number, max: number): string {
+  if (max === Infinity) return `${min} or more`;
+  return min === -Infinity ? `${max} or less` : `${min} to ${max}`;
 }
