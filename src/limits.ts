@@ -131,6 +131,8 @@ export const limits = {
   listPageMax: 1_000,
   /** Clocks of nodes that differ by less count as equal: heartbeats travel, and NTP steps by less every day. */
   clockMsMax: 60_000,
+  /** How long a new leader tells a member as in sync that has not yet shown that it has the log. */
+  newLeaderDoubtMs: 2_000,
   /** Members of one cluster. */
   nodesMax: 1_000,
   /** A node's version, host name, region, and the id of its request to join ... */

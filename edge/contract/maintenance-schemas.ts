@@ -50,7 +50,7 @@ export const maintenanceShapes = {
     pending: count("Leaderships and replicas that are still to leave the node"),
     replicas: count("On the node, with those that are leaving"),
     neededBy: count(
-      "Partitions, and the controller as one more, that have no reachable majority without the node, or fewer replicas than min.insync.replicas",
+      "Partitions, and the controller as one more, that have no reachable majority without the node, or fewer replicas than min.insync.replicas. Replicas that are behind do not count",
     ),
     obstacles: {
       ...listOf(

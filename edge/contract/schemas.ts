@@ -246,7 +246,11 @@ const replicaMember = answer({
   nodeId: nodeIdSchema,
   incarnation: { type: "integer", minimum: 1 },
   voter: { type: "boolean" },
-  inSync: { type: "boolean", description: "Has everything, or had within replica.lag.time.max.ms" },
+  inSync: {
+    type: "boolean",
+    description:
+      "Has everything, or had within replica.lag.time.max.ms. A new leader gives it two seconds to show that",
+  },
   lagEntries: { ...count, description: "Log entries that it has not acknowledged yet" },
   lagMs: { type: "number", description: "How long it has not had the leader's log end; 0: it has" },
 });
@@ -425,7 +429,10 @@ export const shapes = {
         leader: { type: ["integer", "null"] },
         leaderEpoch: { type: "integer" },
         replicas: listOf({ type: "integer" }),
-        inSyncReplicas: listOf({ type: "integer" }),
+        inSyncReplicas: {
+          ...listOf({ type: "integer" }),
+          description: "Without nodes that are down",
+        },
         logStartOffset: offsetSchema,
         highWatermark: offsetSchema,
         bytes: { type: "integer", minimum: 0 },

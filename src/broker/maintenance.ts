@@ -2,7 +2,7 @@
 //
 // Left to others: handing over (cluster/leaderships.ts), moving replicas (cluster/planner.ts, cluster/rebalancer.ts).
 
-import type { ClusterState } from "../cluster/cluster-state.ts";
+import type { ClusterState, TopicState } from "../cluster/cluster-state.ts";
 import type { Maintenance } from "../cluster/commands.ts";
 import { hindrances, holdingsOf } from "../cluster/holdings.ts";
 import { logIdOf } from "../cluster/initial-members.ts";
@@ -14,10 +14,11 @@ import { regionOf } from "../cluster/regions.ts";
 import { awaitedVoters } from "../cluster/voters.ts";
 import { doubted, type Refusal } from "../errors.ts";
 import { fullNodes } from "./full-nodes.ts";
+import type { PartitionReports } from "./leader-reports.ts";
 import type { BrokerParts } from "./local-broker.ts";
 
 export interface MaintenanceVerbs {
-  /** Refuses invalid_request for a node that is no member. Cost: the partitions, and calls to that node, the controller's leader and the leaders of moving partitions. */
+  /** Refuses invalid_request for a node that is no member. Cost: the partitions, and calls to that node, the controller's leader and the leaders of its partitions. */
   maintenance(nodeId: number): Promise<MaintenanceStatus | Refusal>;
   /** Answers once the mode is committed. It lasts over restarts. */
   setMaintenance(nodeId: number, mode: Maintenance): Promise<MaintenanceStatus | Refusal>;
@@ -59,7 +60,7 @@ async function statusOf(parts: BrokerParts, nodeId: number): Promise<Maintenance
   const node = controller.state.nodes.get(nodeId);
   const isEmptied = node?.maintenance === "drain" || node?.draining === true;
   const view = isEmptied ? await parts.plannerView.ask() : null;
-  const voting = await votersOfMoves(parts, nodeId);
+  const reports = await reportsOf(parts, nodeId);
   const { state } = controller;
   const mode = state.nodes.get(nodeId)?.maintenance;
   if (mode === undefined) return unknownNode(nodeId, "describe");
@@ -79,19 +80,28 @@ async function statusOf(parts: BrokerParts, nodeId: number): Promise<Maintenance
     quorums: [idsOf(controller.replica.members.voters)],
   };
   const needed = [metadata, ...held].flatMap(({ topic, partition, quorums: likely }) => {
-    const told = (topic && voting.get(logIdOf({ topicId: topic.topicId, partition }))) ?? [];
+    const report = topic && reports.get(logIdOf({ topicId: topic.topicId, partition }));
+    const voting = report?.members.filter(({ voter }) => voter) ?? [];
+    const told = topic && isMoving(topic, partition) ? idsOf(voting) : [];
     // As after a recovery: the others are assigned, but a silent one gets no vote.
     if (silent.has(nodeId) && told.length === 1 && !without.has(told[0])) return [];
     const quorums = [...likely, told];
     const inSyncMin = (topic && topics.byName(topic.name)?.settings.minInsyncReplicas) ?? 1;
-    const detail = quorums
-      .filter((voters) => voters.includes(nodeId))
-      .map((voters) => whyNeeded(voters, without, inSyncMin))
-      .find((why) => why !== null);
+    const whyWithout = (nodeIds: ReadonlySet<number>) =>
+      quorums
+        .filter((voters) => voters.includes(nodeId))
+        .map((voters) => whyNeeded(voters, nodeIds, inSyncMin))
+        .find((why) => why !== null);
+    // Writes would wait until they have caught up. Beside a silent node they do so already.
+    const counts = !silent.has(nodeId) && whyWithout(without) === undefined;
+    const lagging = counts ? idsOf(voting.filter(({ inSync }) => !inSync)) : [];
+    const behind = new Set(lagging).difference(without);
+    const detail = whyWithout(without.union(behind));
     if (detail === undefined) return [];
     const causes = unable
       .filter((id) => quorums.some((voters) => voters.includes(id)))
-      .map((id) => `node ${id} takes no records`);
+      .map((id) => `node ${id} takes no records`)
+      .concat(Array.from(behind, (id) => `node ${id} is behind`));
     return { topic, partition, kind: "needed" as const, detail: [detail, ...causes].join("; ") };
   });
   const vote = view === null ? [] : keptVote(parts, nodeId, new Set([...view.silent, ...unable]));
@@ -123,20 +133,20 @@ function keptVote({ controller }: BrokerParts, nodeId: number, unable: ReadonlyS
   }));
 }
 
-/** By log id, the voters of the node's partitions that are moving. Their leaders are asked: the metadata does not say how many of the
- *  wanted replicas are learners still. */
-async function votersOfMoves(
-  { controller, logs }: BrokerParts,
+/** What the leaders of the node's partitions tell: the metadata says neither who is behind, nor how many of a move's wanted
+ *  replicas are learners still. Of a silent node only the moves matter. */
+async function reportsOf(
+  { controller, cluster, logs }: BrokerParts,
   nodeId: number,
-): Promise<ReadonlyMap<string, readonly number[]>> {
+): Promise<PartitionReports> {
   const logIds = [...holdingsOf(controller.state, nodeId)]
-    .filter(({ topic, partition }) => topic.moves.get(partition)?.settled === false)
+    .filter(({ topic, partition }) => cluster.reaches(nodeId) || isMoving(topic, partition))
     .map(({ topic: { topicId }, partition }) => logIdOf({ topicId, partition }));
-  const reports = [...(await logs.reports(logIds))];
-  return new Map(
-    reports.map(([id, { members }]) => [id, idsOf(members.filter((one) => one.voter))]),
-  );
+  return await logs.reports(logIds);
 }
+
+const isMoving = ({ moves }: TopicState, partition: number): boolean =>
+  moves.get(partition)?.settled === false;
 
 /** It is heard, but its disk is full, has failed or hangs, or its line loses appends. */
 function takesNoRecords(parts: BrokerParts, nodeId: number): boolean {

@@ -148,9 +148,12 @@ export class PartitionLogs {
 
   /** A node without a replica remembers the last leader until it hears of another, which it never does if none is elected. */
   reachedLeaderOf(logId: string): number | null {
-    const { nodeId, reachable } = this.#parts;
     const leader = this.leaderOf(logId);
-    return leader === nodeId || (leader !== null && reachable(leader)) ? leader : null;
+    return leader !== null && this.reaches(leader) ? leader : null;
+  }
+
+  reaches(nodeId: number): boolean {
+    return nodeId === this.#parts.nodeId || this.#parts.reachable(nodeId);
   }
 
   /** The epoch of leaderOf(); -1: unknown. */

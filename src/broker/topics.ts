@@ -208,12 +208,14 @@ export class Topic {
       const report = reports.get(logId);
       const { leaderEpoch, logStartOffset, highWatermark } =
         report?.bounds ?? this.bounds(partition);
+      // Where nothing is written, a replica that is dead is never behind.
+      const runs = (nodeId: number) => nodeId === report?.leader || this.#logs.reaches(nodeId);
       return {
         partition,
         leader: report?.leader ?? this.#logs.reachedLeaderOf(logId),
         leaderEpoch,
         replicas: idsOf(replicas),
-        inSyncReplicas: idsOf(report?.members.filter(({ inSync }) => inSync) ?? []),
+        inSyncReplicas: idsOf(report?.members.filter(({ inSync }) => inSync) ?? []).filter(runs),
         logStartOffset,
         highWatermark,
         bytes: report?.bytes ?? this.bytes(partition),

@@ -68,7 +68,7 @@ export interface MaintenanceStatus {
   /** On it, with those that are leaving. */
   readonly replicas: number;
   /** Partitions, and the controller as one more, that have no majority of reachable voters without it, or fewer than
-   *  min.insync.replicas. Voters that take no records do not count, nor do those of its region if all of that is drained. */
+   *  min.insync.replicas. Voters that take no records or are behind do not count, nor do those of its region if all of that is drained. */
   readonly neededBy: number;
   /** Which replicas of a drained node stay, and which partitions need it. */
   readonly obstacles: readonly Obstacle[];

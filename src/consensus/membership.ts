@@ -113,6 +113,7 @@ export class Membership {
         voter: !isLearner,
         matchIndex: logIndex(match),
         behindMs: id === own ? 0 : this.#lag.behindMs(id, match, { now, lastIndex }),
+        lacksInherited: this.#lag.lacksInherited(match),
         snapshotAgeMs: now - (sendings?.finishedAt.get(id) ?? -Infinity),
         // A log at rest hears nothing of its members: their nodes do.
         active: id === own || (nodes?.active(nodeOf(id)) ?? recentActive),

@@ -72,6 +72,8 @@ export interface MemberProgress {
   readonly matchIndex: LogIndex;
   /** How long ago it was last seen to have everything that this leader had then, ms; 0 while it has. */
   readonly behindMs: number;
+  /** It is not known to have the log that this leader began with, so behindMs counts only from the election. */
+  readonly lacksInherited: boolean;
   /** Since this replica last sent it a whole snapshot, ms; Infinity: never. */
   readonly snapshotAgeMs: number;
   /** Heard of within the last election timeout. */

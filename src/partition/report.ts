@@ -1,9 +1,10 @@
 // What the leader of a replicated log tells of it: who takes part, and how far they are.
 //
 // Promise: members come by ascending node id; in sync is a voter that holds everything, or did within
-// replica.lag.time.max.ms, unless it may have lost that since.
+// replica.lag.time.max.ms, unless it may have lost that since, or has never caught up with this leader.
 
 import type { MemberProgress, Replica } from "../consensus/replica.ts";
+import { limits } from "../limits.ts";
 import type { PartitionBounds } from "./append.ts";
 
 /** One replica, as its leader knows it. */
@@ -52,11 +53,18 @@ export function membersOf(replica: Replica, lagMsMax: number): readonly ReplicaM
   return progress.map((member) => ({
     ...member.identity,
     voter: member.voter,
-    inSync: isInSync(member, lagMsMax) && !(isPair && mayHaveLost(member, replica)),
+    inSync:
+      isInSync(member, lagMsMax) &&
+      !wasBehindBefore(member) &&
+      !(isPair && mayHaveLost(member, replica)),
     lagEntries: Math.max(0, replica.lastIndex - member.matchIndex),
     lagMs: Math.round(member.behindMs),
   }));
 }
+
+/** Else each change of leader, as by a drain or a restart, would put a member in sync that is hours behind. */
+const wasBehindBefore = ({ lacksInherited, behindMs }: MemberProgress): boolean =>
+  lacksInherited && behindMs >= limits.newLeaderDoubtMs;
 
 /** Each of two voters has had all that is committed. One that loses it is refilled, not replaced, so the metadata does not tell.
  *  Until one that is back has answered, its matchIndex is from before. */

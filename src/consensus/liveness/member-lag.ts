@@ -17,10 +17,12 @@ export class MemberLag {
   #newest: Sample = { lastIndex: 0, until: 0, isPassed: false };
   readonly #members = new Map<number, { readonly caughtUpAt: number; readonly next: Sample }>();
   #beganAt = 0;
+  #inheritedIndex = 0;
 
   /** A term begins. */
   begin(now: number, lastIndex: number): void {
     this.#beganAt = now;
+    this.#inheritedIndex = lastIndex;
     this.#newest = { lastIndex, until: now, isPassed: false };
     this.#members.clear();
   }
@@ -50,6 +52,11 @@ export class MemberLag {
     { now, lastIndex }: { readonly now: number; readonly lastIndex: number },
   ): number {
     return match >= lastIndex ? 0 : now - this.#caughtUpAt(id, match);
+  }
+
+  /** It has not shown the log that this leader began with: it may have been behind for much longer than behindMs(). */
+  lacksInherited(match: number): boolean {
+    return match < this.#inheritedIndex;
   }
 
   #caughtUpAt(id: number, match: number): number {
