@@ -40,6 +40,8 @@ export function useSession(): boolean {
 }
 
 export const isChecked = (): boolean => session.value?.auth === "on";
+/** Lists and counts may leave something out, and the node does not tell whether they do. */
+export const seesPart = (): boolean => isChecked() && !session.value!.superUser;
 export const isAnonymous = (): boolean => session.value?.principal === "User:ANONYMOUS";
 
 /** On the cluster, or on the topic or group of this page. */

@@ -37,8 +37,10 @@ export async function clusterStatus({ options, terminal }: Invocation): Promise<
   const warnings = await client.warnings();
   const regions = regionsOf(cluster);
   const told = { ...cluster, regions, warnings, partitionList: partitions };
-  if (options.json) await terminal.out(`${JSON.stringify(told)}\n`);
-  else await terminal.out(`${describe(cluster, partitions, warnings).join("\n")}\n`);
+  // Without a key the two differ only by a topic that was made meanwhile.
+  const total = options.token === undefined ? partitions.length : cluster.partitions;
+  const lines = describe({ ...cluster, partitions: total }, partitions, warnings);
+  await terminal.out(`${options.json ? JSON.stringify(told) : lines.join("\n")}\n`);
   const leaderless = partitions.some(({ leader }) => leader === null);
   return cluster.controller.leader === null || leaderless ? 1 : 0;
 }
@@ -62,7 +64,7 @@ function describe(
     "",
     ...levelLines(cluster),
     `controller  ${groupText(controller)}`,
-    `partitions  ${partitionsText(partitions, nodes)}`,
+    `partitions  ${partitionsText(partitions, cluster)}`,
     ...partitions
       .filter((one) => one.leader === null || one.members.some(isBehind) || isCopying(one))
       .sort(internalLast)
@@ -176,7 +178,12 @@ function groupText({ leader, term, members }: GroupRow): string {
   return `${led}; members ${shown.join(", ")}`;
 }
 
-function partitionsText(items: readonly PartitionRow[], nodes: readonly NodeRow[]): string {
+function partitionsText(
+  items: readonly PartitionRow[],
+  { nodes, partitions }: ClusterAnswer,
+): string {
+  const hidden = partitions > items.length ? `${partitions}, of which your key may describe ` : "";
+  if (hidden !== "" && items.length === 0) return `${hidden}none`;
   const down = new Set(nodes.flatMap(({ nodeId, state }) => (state === "down" ? nodeId : [])));
   const count = (what: string, is: (row: PartitionRow) => boolean): readonly string[] => {
     const { length } = items.filter(is);
@@ -191,7 +198,7 @@ function partitionsText(items: readonly PartitionRow[], nodes: readonly NodeRow[
     ...count("with a replica that is behind", ({ members }) => members.some(isBehind)),
     ...count("with a replica that is still to be copied", isCopying),
   ];
-  return `${items.length}${faults.length === 0 ? ", all led" : `; ${faults.join(", ")}`}`;
+  return `${hidden}${items.length}${faults.length === 0 ? ", all led" : `; ${faults.join(", ")}`}`;
 }
 
 /** Prints the command line that starts the next node. */

@@ -39,19 +39,20 @@ export async function listGroups({ options, terminal }: Invocation): Promise<num
 export async function describeGroup(call: Invocation): Promise<number> {
   const { options, positionals, terminal } = call;
   const { json } = await new Client(options).ask(`/v1/groups/${segment(positionals[0])}`);
-  const text = options.json ? JSON.stringify(json) : describe(json as Group);
+  const scope = options.token === undefined ? "" : " in the topics that you may see";
+  const text = options.json ? JSON.stringify(json) : describe(json as Group, scope);
   await terminal.out(`${text}\n`);
   return 0;
 }
 
-function describe(group: Group): string {
+function describe(group: Group, scope: string): string {
   const { name, type, state, assignor, members, partitions, rebalance } = group;
   const how = assignor === "" ? "" : `, shared by ${assignor}`;
   const time = rebalance === null ? "" : new Date(rebalance.time).toISOString();
   return [
     name,
     `  state       ${state}, ${type}${how}`,
-    `  lag         ${waitingText(group)}`,
+    `  lag         ${waitingText(group)}${group.lag === 0 ? scope : ""}`,
     ...(rebalance === null ? [] : [`  rebalanced  ${time}: ${rebalance.reason}`]),
     ...(members.length === 0 ? [] : ["", ...indented(memberRows(members))]),
     ...(partitions.length === 0 ? [] : ["", ...indented(partitionRows(partitions))]),

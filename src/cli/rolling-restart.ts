@@ -6,6 +6,7 @@
 // asks only --url, so a credential goes to no address that a node has named. It may be run again after any end.
 
 import type { Maintenance } from "../cluster/commands.ts";
+import { plural } from "../plural.ts";
 import { systemWorld } from "../world.ts";
 import { Denied } from "./client.ts";
 import {
@@ -49,6 +50,7 @@ export class RollingRestart {
         "--each would run the same command for two nodes: tell them apart by {node} or {host}",
       );
     await this.#until("The cluster is not whole, and no node was restarted", () => this.#trouble());
+    await this.#tellUnseen();
     for (const { nodeId } of nodes) await this.#refuseNeeded(nodeId);
     const unchanged: NodeRow[] = [];
     for (const [at, node] of nodes.entries()) {
@@ -63,6 +65,16 @@ export class RollingRestart {
     if (unchanged.length > 0)
       this.#call.terminal.say(
         `Nodes with the same version as before: ${named(unchanged)}. If you wanted another version there, your command did not install it, or did not restart the node`,
+      );
+  }
+
+  /** No refusal: an ACL on every topic does not cover the internal ones, and #refuseNeeded() hears of all. */
+  async #tellUnseen(): Promise<void> {
+    const { partitions } = await this.#client.cluster("local");
+    const unseen = partitions - (await this.#client.partitions("local")).total;
+    if (unseen > 0)
+      this.#call.terminal.say(
+        `Your key may not describe ${plural(unseen, "partition")}: replicas that are behind there are not waited for`,
       );
   }
 

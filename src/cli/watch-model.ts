@@ -166,7 +166,8 @@ export class WatchModel {
     const mayLag = leader !== null && leader !== nodeId && this.isInformed(leader);
     if (this.nodes.size === 0 || !(mayLag || this.#cutOff.has(nodeId))) {
       // A node that is cut off has not heard who came and went since; a follower hears it after its leader.
-      this.partitions = partitions.total;
+      // The list counts only those that the key may describe.
+      this.partitions = Math.max(partitions.total, cluster.partitions);
       this.#takeNodes(nodes, at);
       this.#takeRegions(regions, at);
     }

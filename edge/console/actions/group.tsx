@@ -13,6 +13,7 @@ import { PartitionDot } from "../parts/marks.tsx";
 import { useAnswer, useRequest } from "../polling.ts";
 import { v1 } from "../request.ts";
 import { sum } from "../series.ts";
+import { seesPart } from "../session.ts";
 import type { Group, List, Topic } from "../shapes.ts";
 
 interface Move {
@@ -177,7 +178,7 @@ export function DeleteGroup({ group }: { readonly group: Group }) {
       title="Delete group"
       effect={
         obstacle ??
-        `Deletes ${name} and its offsets in ${counted(partitions.length, "partition")}. The records stay. A consumer that joins it later begins as in a new group.`
+        `Deletes ${name} and its offsets in ${counted(partitions.length, "partition")}${seesPart() ? ", and in any that you may not see" : ""}. The records stay. A consumer that joins it later begins as in a new group.`
       }
       confirm={obstacle === null ? name : undefined}
       request={obstacle === null ? { method: "DELETE", path: v1(["groups", name]) } : null}

@@ -24,7 +24,7 @@ import { useAnswer } from "../polling.ts";
 import { v1 } from "../request.ts";
 import { useScan, type Scan } from "../scan.ts";
 import type { ClusterNode, ClusterPartition, List } from "../shapes.ts";
-import { may } from "../session.ts";
+import { may, seesPart } from "../session.ts";
 
 /** Partitions on one page of the map. */
 const partitionsMax = 400;
@@ -33,7 +33,7 @@ const learnerLagMsMax = 5_000;
 
 export function ClusterPage() {
   const path = v1(["cluster", "partitions"], { after: param("after"), limit: partitionsMax });
-  const answer = useAnswer<List<ClusterPartition>>(path);
+  const answer = useAnswer<List<ClusterPartition> & { readonly total: number }>(path);
   const unhealthy = useScan(
     v1(["cluster", "partitions"], { unhealthy: true, limit: 1_000 }),
     leaderlessFirst,
@@ -50,7 +50,7 @@ export function ClusterPage() {
   const { nodes, controller, partitions } = cluster.value;
   const { items: rows = [], next = null } = answer.value ?? {};
   const named = (name: string | null) => rows.find((row) => nameOf(row) === name);
-
+  const shown = seesPart() ? answer.value?.total : partitions;
   const subject = param("on") === "" ? controller : named(param("on"));
   return (
     <div class="page">
@@ -60,7 +60,10 @@ export function ClusterPage() {
           <Fact n={nodes.length} of="node" />
           <Fact n={partitions} of="partition" />
           {controller.leader === null && <span class="late">no controller</span>}
-          <Health scan={unhealthy} />
+          {shown !== undefined && shown < partitions && (
+            <span>you may see {shown === 0 ? "none" : exact(shown)} of them</span>
+          )}
+          {((shown ?? 0) > 0 || partitions === 0) && <Health scan={unhealthy} />}
         </p>
         {nodes.length > 1 && may("alter", "cluster") && (
           <a class="button" href={actionHref("transfer")}>

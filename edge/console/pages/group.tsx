@@ -35,7 +35,7 @@ import { useAnswer, type Answer } from "../polling.ts";
 import { v1 } from "../request.ts";
 import { sum } from "../series.ts";
 import type { Group, LagHistory, RecordPage } from "../shapes.ts";
-import { may } from "../session.ts";
+import { may, seesPart } from "../session.ts";
 
 export function GroupPage({ name }: { readonly name: string }) {
   const answer = useAnswer<Group>(v1(["groups", name]));
@@ -49,7 +49,11 @@ export function GroupPage({ name }: { readonly name: string }) {
     <div class="page">
       <Heading group={group} />
       <Pending answer={answer} />
-      <LagOverTime group={group} history={history} />
+      {seesPart() && rows.length === 0 ? (
+        <p class="empty">It reads no topic that you may see, so its lag is not known.</p>
+      ) : (
+        <LagOverTime group={group} history={history} />
+      )}
       {(group.lagMs ?? 0) >= behindMs && !isLoading(history) && (
         <Findings group={group} rows={rows} />
       )}
@@ -68,6 +72,9 @@ export function GroupPage({ name }: { readonly name: string }) {
       <Pager next={Math.max(rows.length, group.members.length) > end ? String(end) : null}>
         {counted(rows.length, "partition")}, furthest behind first.
       </Pager>
+      {seesPart() && rows.length > 0 && (
+        <p class="legend">Only topics that you may see are counted.</p>
+      )}
       {group.rebalance !== null && (
         <p class="legend">
           Last rebalance at {dateTime(group.rebalance.time).slice(0, 19)}: {group.rebalance.reason}

@@ -9,7 +9,7 @@ import { readersOf } from "../readers.ts";
 import { v1 } from "../request.ts";
 import { useScan } from "../scan.ts";
 import type { GroupRow, List } from "../shapes.ts";
-import { isChecked, session } from "../session.ts";
+import { seesPart } from "../session.ts";
 
 export function GroupsPage() {
   return (
@@ -47,11 +47,14 @@ export function GroupTable({ topic }: { readonly topic: string | null }) {
       {groups.value?.items.length === 0 && (
         <p class="empty">
           {find === ""
-            ? isChecked() && !session.value?.superUser
+            ? seesPart()
               ? "There is no group that you may see."
               : "No consumer group yet. The first consumer that joins one makes it, and it appears here."
             : "No group has such a name."}
         </p>
+      )}
+      {rows.length > 0 && topic === null && seesPart() && (
+        <p class="legend">Only topics that you may see are counted.</p>
       )}
       <Pager next={next} />
     </>
@@ -81,6 +84,8 @@ function FurthestBehind({ path, topic }: { readonly path: string; readonly topic
   );
 }
 
+const isUnseen = ({ topics }: GroupRow): boolean => seesPart() && topics?.length === 0;
+
 const columns: readonly Column<GroupRow>[] = [
   {
     title: "Group",
@@ -89,12 +94,15 @@ const columns: readonly Column<GroupRow>[] = [
       <a href={href("groups", name)}>{name.trim() === "" ? `"${name}"` : name}</a>
     ),
   },
-  { title: "Behind", cell: ({ lagMs }) => <Lag ms={lagMs} /> },
+  {
+    title: "Behind",
+    cell: (row) => (isUnseen(row) ? <i>no topic that you may see</i> : <Lag ms={row.lagMs} />),
+  },
   {
     title: "Waiting",
     class: "number",
     rank: ({ lag = 0 }) => lag,
-    cell: ({ lag }) => lag !== undefined && count(lag),
+    cell: (row) => row.lag !== undefined && !isUnseen(row) && count(row.lag),
   },
   {
     title: "Members",

@@ -8,6 +8,7 @@ import { Breadcrumb, Missing, Pending, Table, type Column } from "../parts/layou
 import { Icon } from "../parts/marks.tsx";
 import { useAnswer } from "../polling.ts";
 import { v1 } from "../request.ts";
+import { seesPart } from "../session.ts";
 
 export interface Attempt {
   readonly id: string;
@@ -54,7 +55,10 @@ export function PushPage() {
         keyOf={({ name }) => name}
       />
       {items?.length === 0 && (
-        <p class="empty">No subscription yet. One posts a topic's records to a URL.</p>
+        <p class="empty">
+          {seesPart() ? "There is no subscription that you may see" : "No subscription yet"}. One
+          posts a topic's records to a URL.
+        </p>
       )}
       {next && (
         <a class="button" href={`${href("push")}?after=${next}`}>

@@ -31,7 +31,7 @@ import { Icon } from "../parts/marks.tsx";
 import { useAnswer, useDebounced } from "../polling.ts";
 import { prefix } from "../prefix.ts";
 import { registryPath } from "../request.ts";
-import { may } from "../session.ts";
+import { may, seesPart } from "../session.ts";
 
 export function SchemasPage() {
   const find = useDebounced(param("find"));
@@ -63,7 +63,7 @@ export function SchemasPage() {
       {latest.value?.length === 0 && (
         <p class="empty">
           {find === ""
-            ? `No schema yet. Register one here, or give your serializers ${location.origin}${prefix}/compat/registry as their registry.`
+            ? `${seesPart() ? "There is no schema that you may see" : "No schema yet"}. Register one here, or give your serializers ${location.origin}${prefix}/compat/registry as their registry.`
             : "No subject begins so."}
         </p>
       )}

@@ -25,7 +25,7 @@ import { readersOf, useGroupsOf } from "../readers.ts";
 import { curlOf, v1 } from "../request.ts";
 import { added, rateNow, rates, sum } from "../series.ts";
 import type { GroupRow, List, Stats, Topic, TopicStats } from "../shapes.ts";
-import { may, mayCreateTopics } from "../session.ts";
+import { mayCreateTopics, seesPart } from "../session.ts";
 
 interface Row extends Topic {
   readonly stats: TopicStats | undefined;
@@ -160,7 +160,7 @@ const columns: readonly Column<Row>[] = [
     title: "Furthest behind",
     rank: ({ worst }) => worst?.lagMs ?? -1,
     cell({ name, worst }) {
-      if (worst === null) return <i>no group</i>;
+      if (worst === null) return <i>{seesPart() ? "no group that you may see" : "no group"}</i>;
       if (worst === undefined)
         return (
           <a href={`${href("topics", name, "groups")}?behind=all`}>
@@ -227,7 +227,7 @@ function Throughput(props: {
 }
 
 function FirstRecord() {
-  if (!may("create", "cluster"))
+  if (seesPart())
     return (
       <p class="empty">
         <NotAllowed>There is no topic that you may see.</NotAllowed>

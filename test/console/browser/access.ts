@@ -228,3 +228,26 @@ test("access: an ACL on a user names its principal, as the check of a token does
     await admin.sees(".effect", text);
   }
 });
+
+test("access: what a reader may not see is not shown as well, or as absent", async () => {
+  await using shop = await startShop();
+  await shop.order("c-1");
+  const offsets = [0, 1].map((partition) => ({ topic: "orders", partition, offset: 0 }));
+  await shop.ask(shop.admin, "POST /v1/groups/billing/offsets", { offsets });
+  await shop.allow("ops", "describe", "cluster", "kafka-cluster");
+  await shop.allow("ops", "create", "cluster", "kafka-cluster");
+  await shop.allow("ops", "describe", "group", "billing");
+  await using ops = await visit(shop, "groups");
+  await logIn(ops, await shop.keyOf("ops"));
+  await ops.sees("tbody", /^billingno topic that you may see/);
+  await ops.click("billing");
+  await ops.sees(".empty", "no topic that you may see");
+  await ops.sees(".flow", []);
+  await ops.click("Cluster");
+  await ops.sees(".facts", /you may see none of them$/);
+  for (const section of ["Topics", "Schemas", "Push"]) {
+    await ops.click(section);
+    await ops.sees("h1", section);
+    await ops.sees(".empty", "that you may see");
+  }
+});

@@ -1,0 +1,38 @@
+// What a key may not see is not told as well, or as nothing.
+
+import { afterAll, expect, test } from "bun:test";
+import { runArgs, runLine } from "../cli/memory-terminal.ts";
+import { startShop } from "./shop.ts";
+
+const shop = await startShop();
+afterAll(() => shop.stop());
+await shop.order("c-1");
+const offsets = [0, 1].map((partition) => ({ topic: "orders", partition, offset: 0 }));
+await shop.ask(shop.admin, "POST /v1/groups/billing/offsets", { offsets });
+for (const name of ["ops", "wide"]) {
+  await shop.allow(name, "alter", "cluster", "kafka-cluster");
+  await shop.allow(name, "describe", "group", "*");
+}
+await shop.allow("wide", "describe", "topic", "*");
+const as = async (name: string) => ({
+  env: { RIVULET_URL: shop.url, RIVULET_TOKEN: await shop.keyOf(name) },
+});
+
+test("cluster status does not call partitions led that it was not shown", async () => {
+  const { out } = await runLine("cluster status", await as("ops"));
+  expect(out).toMatch(/^partitions {2}\d+, of which your key may describe none$/m);
+  expect((await runLine("cluster status", await as("wide"))).out).toMatch(
+    /^partitions {2}\d+, of which your key may describe 2, all led$/m,
+  );
+});
+
+test("a rolling restart says where it cannot see who is behind", async () => {
+  const args = ["cluster", "upgrade", "--each", "true", "--wait", "1", "--allow-outage"];
+  const { err } = await runArgs(args, { ...(await as("ops")), onPause: () => Bun.sleep(1) });
+  expect(err).toMatch(/^Your key may not describe \d+ partitions/);
+});
+
+test("a group's lag is not none where its topics are not shown", async () => {
+  const { out } = await runLine("groups describe billing", await as("ops"));
+  expect(out).toContain("lag         none in the topics that you may see");
+});
