@@ -88,6 +88,10 @@ function lagOf({ group: { groupId }, members, partitions, lag, lagMs }: GroupOve
   return { groupId, members: members.length, partitions, lag, lagMs };
 }
 
+/** null: none is seen to wait, but a leader does not tell; 0 would say that the group keeps up. */
+export const knownLag = ({ lag, lagMs }: Pick<GroupLag, "lag" | "lagMs">): number | null =>
+  lag === 0 && lagMs === null ? null : lag;
+
 export function groupSamples(
   broker: Broker,
   { count, groups }: SurveyedGroups,
@@ -106,7 +110,8 @@ export function groupSamples(
       rivulet_group_retention_used_ratio: retentionUsed(broker, read),
       ...(own && { rivulet_group_hosted: 1 }),
     };
-    const values = { rivulet_group_members: members, rivulet_group_lag_records: lag };
+    const counted = knownLag(group) !== null && { rivulet_group_lag_records: lag };
+    const values = { rivulet_group_members: members, ...counted };
     return samplesOf({ ...values, ...(lagMs === null ? {} : timed) }, { group: groupId });
   };
   return [...samplesOf({ rivulet_groups: count }), ...groups.flatMap(ofGroup)];

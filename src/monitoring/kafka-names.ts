@@ -9,6 +9,7 @@
 import type { MetricRow } from "../../edge/contract/metric-rows.ts";
 import type { TopicTraffic } from "../broker/topic-traffic.ts";
 import { majorityOf } from "../majority.ts";
+import { knownLag } from "./group-survey.ts";
 import type { KafkaSurvey, Place, Subjects, ToldPartition } from "./kafka-survey.ts";
 import type { Labels, Sample } from "./samples.ts";
 
@@ -215,7 +216,7 @@ const kafkaExporter = [
       each: "groupTopic",
       labels: ({ groupId, topic }, instance) => ({ instance, consumergroup: groupId, topic }),
     },
-    { kafka_consumergroup_lag_sum: ["Records of the topic that wait", ({ lag }) => lag] },
+    { kafka_consumergroup_lag_sum: ["Records of the topic that wait", knownLag] },
   ),
   section(
     {
@@ -226,7 +227,7 @@ const kafkaExporter = [
     },
     {
       kafka_consumergroup_current_offset: ["The committed offset", ({ offset }) => offset],
-      kafka_consumergroup_lag: ["Records that wait", ({ lag }) => lag],
+      kafka_consumergroup_lag: ["Records that wait", knownLag],
     },
   ),
 ];
@@ -244,10 +245,10 @@ const lagExporter = [
   section(
     { each: "group", labels: ({ groupId }, cluster) => ({ ...named(cluster), group: groupId }) },
     {
-      kafka_consumergroup_group_sum_lag: ["Records that wait", ({ lag }) => lag],
+      kafka_consumergroup_group_sum_lag: ["Records that wait", knownLag],
       kafka_consumergroup_group_max_lag: [
         "Records that wait in the partition with most",
-        ({ partitions }) => partitions.reduce((most, { lag }) => Math.max(most, lag), 0),
+        (of) => knownLag(of) && of.partitions.reduce((most, { lag }) => Math.max(most, lag), 0),
       ],
       kafka_consumergroup_group_max_lag_seconds: [
         "Age of the oldest record that waits",
@@ -264,7 +265,7 @@ const lagExporter = [
     },
     {
       kafka_consumergroup_group_offset: ["The committed offset", ({ offset }) => offset],
-      kafka_consumergroup_group_lag: ["Records that wait", ({ lag }) => lag],
+      kafka_consumergroup_group_lag: ["Records that wait", knownLag],
       kafka_consumergroup_group_lag_seconds: [
         "Age of the first record that waits: read from it, not interpolated",
         ({ lagMs }) => seconds(lagMs),

@@ -7,7 +7,7 @@
 //
 // Promise: no idle partition is woken. Left to others: names (kafka-names.ts).
 
-import type { GroupPartition } from "../broker/group-overview.ts";
+import { totalLag, type GroupPartition } from "../broker/group-overview.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import type { Topic } from "../broker/topics.ts";
 import { likelyVoters, withLeaving } from "../cluster/topic-state.ts";
@@ -41,7 +41,7 @@ export interface Subjects {
   readonly partition: ToldPartition;
   readonly group: GroupLag;
   readonly position: GroupPartition & { readonly groupId: string };
-  readonly groupTopic: { readonly groupId: string; readonly topic: string; readonly lag: number };
+  readonly groupTopic: Pick<GroupLag, "groupId" | "lag" | "lagMs"> & { readonly topic: string };
   readonly cluster: {
     readonly nodes: number;
     readonly topics: readonly Topic[];
@@ -134,6 +134,6 @@ function holdersOf({ topic, partition }: Place): readonly number[] {
 
 function byTopic({ groupId, partitions }: GroupLag): readonly Subjects["groupTopic"][] {
   return [...Map.groupBy(partitions, ({ topic }) => topic)].map(([topic, own]) => {
-    return { groupId, topic, lag: own.reduce((sum, { lag }) => sum + lag, 0) };
+    return { groupId, topic, ...totalLag(own) };
   });
 }
