@@ -8,7 +8,7 @@ import { crc32c } from "../bytes/crc32c.ts";
 import { Fault, fetchMessageOf, granted, isDamaged } from "../errors.ts";
 import { checkBatch, splitBatches } from "../records/batch-layout.ts";
 import { parseKey } from "../tier/object-format.ts";
-import { pagesOf, type CreatingStore } from "../tier/object-store.ts";
+import { pagesOf, type CreatingStore, type KeyPage } from "../tier/object-store.ts";
 import { StoreRefusal } from "../tier/s3-store.ts";
 import { parseBucket } from "../tier/tier-option.ts";
 import { FolderStore } from "./folder-store.ts";
@@ -133,15 +133,24 @@ export class Archive {
     return false;
   }
 
-  #get(key: string, bytes: number): Promise<Uint8Array> {
-    return this.#request("read", key, (signal) =>
-      this.#store.get(key, { position: 0, bytes }, signal),
-    );
+  /** A proxy without its store answers 404 to everything, and so does a folder that is mounted no more. So a key is missing
+   *  only if the backups are there, and it is still not found. */
+  async #get(key: string, bytes: number): Promise<Uint8Array> {
+    const read = () =>
+      this.#request("read", key, (signal) => this.#store.get(key, { position: 0, bytes }, signal));
+    const found = await read().catch(damageOf);
+    if (!(found instanceof Fault)) return found;
+    const { keys } = await this.#page("backups/", null);
+    if (keys.length > 0) return await read();
+    throw new Fault("tier_unavailable", `Cannot read ${this.name}/${key}: no backup is there now`);
+  }
+
+  #page(prefix: string, cursor: string | null): Promise<KeyPage> {
+    return this.#request("list", prefix, (signal) => this.#store.list(prefix, cursor, signal));
   }
 
   async #keys(prefix: string): Promise<string[]> {
-    const list = (cursor: string | null) =>
-      this.#request("list", prefix, (signal) => this.#store.list(prefix, cursor, signal));
+    const list = (cursor: string | null) => this.#page(prefix, cursor);
     return (await Array.fromAsync(pagesOf(`${this.name}/${prefix}`, list, listingBytesMax))).flat();
   }
 

@@ -26,7 +26,7 @@ import { sleep } from "../world.ts";
 import { requireAuth, savedAccess } from "./access.ts";
 import { lastBackupChange, takesOver } from "./age.ts";
 import { notesOnLeftOut, savedDefinitions } from "./definitions.ts";
-import { savedGroups, withConfigs } from "./groups.ts";
+import { savedGroups, withConfigs, withoutTopics } from "./groups.ts";
 import type { SavedGroup } from "./manifest.ts";
 import { selectorOf, type Answer, type CutTopic, type Question } from "./protocol.ts";
 import { savedStreams } from "./durable-streams.ts";
@@ -48,7 +48,11 @@ export async function takeCut(asked: Asked, question: Question<"cut">): Promise<
     const { topics, notes } = selected(asked, question);
     const groups = await savedGroups(asked, new Set(topics.map(({ name }) => name)));
     const takenAt = world.now();
-    return { takenAt, groups, notes, topics: await cutsOf(asked, topics, groups) };
+    const cuts = await cutsOf(asked, topics, groups);
+    const gone = new Set(topics.map(({ name }) => name));
+    for (const { name } of cuts) gone.delete(name);
+    notes.push(...Array.from(gone, (name) => `${name} is left out: it was deleted meanwhile`));
+    return { takenAt, groups: withoutTopics(groups, gone), notes, topics: cuts };
   };
   // Logs that sleep hold their elections now, while nobody waits.
   await look();
@@ -161,17 +165,20 @@ async function cutsOf(asked: Asked, topics: readonly TopicState[], groups: reado
   const ofApps = [...(await note(kinds.repartition)), ...(await note(kinds.changelog))];
   const others = await note(kinds.other);
   // Last, or a record could name a schema that the backup lacks, and whose id would be given anew.
-  return [...(await note(kinds.schemas)), ...ofApps, ...others];
+  return [...(await note(kinds.schemas)), ...ofApps, ...others].filter((one) => one !== null);
 }
 
-async function cutOf({ broker }: Asked, topic: TopicState): Promise<CutTopic> {
+/** null: it was deleted meanwhile. To begin again would never end where topics come and go, as streams with a TTL do. */
+async function cutOf({ broker }: Asked, topic: TopicState): Promise<CutTopic | null> {
   const { name, topicId, configs } = topic;
   const { topics } = broker.internals;
   const told = await broker.records.currentBounds(name, [], "linearizable");
-  const settings = topics.byId(topicId)?.settings;
-  if (settings === undefined) throw again(`${name} was deleted`);
-  const bounds = granted(told);
-  const sizes = settings.compaction && granted(await broker.topics.describePartitions(name));
+  const compaction = topics.byId(topicId)?.settings.compaction;
+  const described = compaction ? await broker.topics.describePartitions(name) : [];
+  // Its leader may know of a deletion earlier than this node.
+  if ("ok" in told || "ok" in described) await broker.cluster.catchUp();
+  if (topics.byId(topicId) === null) return null;
+  const [bounds, sizes] = [granted(told), granted(described)];
   return {
     name,
     topicId,
@@ -181,13 +188,13 @@ async function cutOf({ broker }: Asked, topic: TopicState): Promise<CutTopic> {
       .describeConfigs(configs)
       .filter(({ source }) => source === "broker")
       .map((config) => [config.name, config.value]),
-    tombstoneMs: settings.compaction?.tombstoneMs ?? null,
+    tombstoneMs: compaction?.tombstoneMs ?? null,
     restoredAt: restoredAtOf(topic),
     partitions: bounds.map(({ logStartOffset, lastStableOffset, highWatermark }, at) => ({
       start: logStartOffset,
       stable: lastStableOffset,
       end: highWatermark,
-      bytes: sizes?.[at]?.bytes ?? 0,
+      bytes: sizes[at]?.bytes ?? 0,
     })),
   };
 }

@@ -31,6 +31,21 @@ export async function savedGroups(
   throw new Fault("group_authorization_failed", detail);
 }
 
+/** Without their offsets in these topics, and without the groups that have no others. */
+export function withoutTopics(
+  groups: readonly SavedGroup[],
+  topics: ReadonlySet<string>,
+): SavedGroup[] {
+  const stays = ({ topic }: { readonly topic: string }) => !topics.has(topic);
+  return groups
+    .map((group) => ({
+      ...group,
+      offsets: group.offsets.filter(stays),
+      startOffsets: group.startOffsets.filter(stays),
+    }))
+    .filter(hasOffsets);
+}
+
 /** A whole backup also gets the groups that have only configs, if the caller may describe them. */
 export async function withConfigs(
   asked: Asked,

@@ -7,9 +7,15 @@ import { join } from "node:path";
 import { backupSamples } from "../../src/backup/age.ts";
 import { Archive, storeAt } from "../../src/backup/archive.ts";
 import type { Cluster } from "../../src/backup/cluster-client.ts";
-import { encodeManifest, manifestKey, type Manifest } from "../../src/backup/manifest.ts";
+import {
+  encodeManifest,
+  manifestKey,
+  objectsOf,
+  type Manifest,
+} from "../../src/backup/manifest.ts";
 import { planRestore, restore } from "../../src/backup/restore.ts";
 import { prune, verify } from "../../src/backup/upkeep.ts";
+import type { Fault } from "../../src/errors.ts";
 import { aclOf } from "../security/secure-node.ts";
 import { newFolder, patience, startSite, watched, type Folder } from "./site.ts";
 
@@ -299,6 +305,25 @@ function newBucket(instead: (request: Request) => Response | undefined) {
   );
   return { archive, [Symbol.asyncDispose]: () => server.stop(true) };
 }
+
+test("a store that is away has lost no object: not behind a proxy's 404, nor as a folder that is gone", async () => {
+  let refusals = 0;
+  await using bucket = newBucket(() =>
+    refusals-- > 0 ? new Response("404 page not found", { status: 404 }) : undefined,
+  );
+  const [object] = (await a.backUp(bucket)).topics.flatMap(objectsOf);
+  refusals = Infinity;
+  expect(await bucket.archive.batches(object).catch(codeOf)).toBe("tier_unavailable");
+  refusals = 1;
+  expect(await bucket.archive.batches(object)).not.toBeEmpty();
+
+  using folder = newFolder();
+  const [file] = (await a.backUp(folder)).topics.flatMap(objectsOf);
+  for (const name of ["backups", "topics"]) rmSync(join(folder.path, name), { recursive: true });
+  expect(await folder.archive.batches(file).catch(codeOf)).toBe("tier_unavailable");
+});
+
+const codeOf = ({ code }: Fault) => code;
 
 test("a bucket: a write whose answer is lost counts once, and a store without conditions is named", async () => {
   let heedsConditions = true;
