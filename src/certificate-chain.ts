@@ -28,6 +28,14 @@ function leafOf(chain: X509Certificate[], ca: string, now: number): X509Certific
   return at === 0 ? leaf : `the certificate of ${leaf.subject} is of another authority`;
 }
 
+/** Whether any way up from the leaf ends at a root in `ca`: Bun's TLS stops at no intermediate. Verifies no signature. */
+export function hasRootOf({ cert, ca }: { readonly cert: string; readonly ca: string }): boolean {
+  const [[leaf, ...shown], trusted] = [certificatesIn(cert), authoritiesIn(ca)];
+  const [links, all] = [new Set([leaf]), [...trusted, ...shown]];
+  for (const link of links) for (const one of all) if (link.checkIssued(one)) links.add(one);
+  return trusted.some((one) => links.has(one) && one.subject === one.issuer);
+}
+
 /** When the first of a leaf and its issuers in `cert` and `ca` ends (ms). As for whoever verifies, an issuer in `ca`
  *  goes before one in `cert`. Verifies no signature, and throws only about a leaf that cannot be read. */
 export function chainEnd({ cert, ca }: { readonly cert: string; readonly ca?: string }): number {

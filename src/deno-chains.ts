@@ -88,7 +88,7 @@ function strictCertificate(bytes: Buffer): X509Certificate {
 }
 
 /** By the extended key usage (RFC 5280, 4.2.1.12), which Deno's X509Certificate does not tell. */
-function isForServers({ raw }: X509Certificate): boolean {
+export function isForServers({ raw }: X509Certificate): boolean {
   const [extendedKeyUsage, anyPurpose, serverAuth] = ["551d25", "551d2500", "2b06010505070301"];
   const fields = contentsOf(listIn(raw)[0], Infinity);
   // Seven fields are always there; extensions come last.

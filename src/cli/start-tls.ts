@@ -15,7 +15,7 @@ import type { NodeOptions } from "../node/node.ts";
 import { advertisedHttp, type PeerOptions } from "../node/peering.ts";
 import type { Options } from "../options/table.ts";
 import { CertificateFiles } from "../tls/certificate-files.ts";
-import { fingerprintOf, hasNames, isSelfSigned, mayShareAuthority } from "../tls/certificate.ts";
+import { fingerprintOf, isSelfSigned, isValidFor, mayShareAuthority } from "../tls/certificate.ts";
 import { parseInvitation, type Invitation } from "../tls/invitation.ts";
 import { fetchAuthority, fetchTrusting } from "../tls/trust.ts";
 import { systemWorld as world } from "../world.ts";
@@ -73,7 +73,7 @@ export function namingOptions(
   peer: Pick<PeerOptions, "listen" | "advertisePeer" | "advertiseHttp"> | null,
 ): readonly string[] {
   const [http, kafka] = [parseAddress(options.http), parseAddress(options.kafka)];
-  const isNamed = (host: string): boolean => hasNames(cert, [unbracketed(host)]);
+  const isNamed = (host: string): boolean => isValidFor(cert, unbracketed(host));
   const use: string[] = [];
   if (kafka !== null && (options.kafkaAdvertise ?? options.kafkaGateway) === null) {
     // A client is told the IP address at which it came in, even if --kafka has a name.

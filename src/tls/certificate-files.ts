@@ -6,13 +6,14 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
-import { certificatesIn, chainEnd, trustedLeaf } from "../certificate-chain.ts";
+import { certificatesIn, chainEnd, hasRootOf, trustedLeaf } from "../certificate-chain.ts";
+import { isForServers } from "../deno-chains.ts";
 import { Fault, messageOf } from "../errors.ts";
 import { contextOf, type ServerTls } from "../sockets/tls.ts";
 import type { PeerTls } from "../transport/peer-auth.ts";
 import type { PeerLog } from "../transport/peer-log.ts";
 import type { World } from "../world.ts";
-import { hasNames, pairFault, validityOf } from "./certificate.ts";
+import { isValidFor, pairFault, validityOf } from "./certificate.ts";
 
 type Part = "cert" | "key" | "ca" | "clientCa";
 type Texts = Partial<Record<Part, string>>;
@@ -113,7 +114,9 @@ export class CertificateFiles implements PeerTls {
     if (cert === undefined || ca === undefined) return null;
     const leaf = trustedLeaf(cert, ca, now);
     if (typeof leaf === "string") return leaf;
-    if (this.host === null || hasNames(cert, [this.host])) return null;
+    if (!hasRootOf({ cert, ca })) return "the authorities must include the certificate's root";
+    if (!isForServers(leaf)) return "the certificate must be for servers (serverAuth)";
+    if (this.host === null || isValidFor(cert, this.host)) return null;
     return `the certificate must name ${this.host}, where the other nodes call this one`;
   }
 

@@ -2,6 +2,7 @@
 
 import { createHash, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
+import { checkServerIdentity } from "node:tls";
 import { certificatesIn } from "../certificate-chain.ts";
 import { keyFits } from "../transport/peer-auth.ts";
 
@@ -29,10 +30,16 @@ export function validityOf(pem: string): { readonly from: number; readonly to: n
   return { from: Date.parse(validFrom), to: Date.parse(validTo) };
 }
 
-/** Whether it is valid for each of these host names and IP addresses. */
+/** Whether it has each of these host names and IP addresses, as the cluster's authority spells them. */
 export function hasNames(pem: string, names: readonly string[]): boolean {
   const cert = new X509Certificate(pem);
   return names.every((name) => (isIP(name) === 0 ? cert.checkHost(name) : cert.checkIP(name)));
+}
+
+/** Whether a client that calls this host name or IP address takes it. Deno's checkHost() knows no wildcards and no capitals. */
+export function isValidFor(pem: string, host: string): boolean {
+  if (isIP(host) !== 0) return hasNames(pem, [host]);
+  return checkServerIdentity(host, new X509Certificate(pem).toLegacyObject()) === undefined;
 }
 
 /** Whether a client's certificate might pass for a node's, by all authorities in both texts. One whose issuer is not given

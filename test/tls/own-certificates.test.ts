@@ -146,10 +146,41 @@ test("a node's certificate and authorities replace those that work only if they 
 test("a node's certificate must go on naming the address at which the others call it", () => {
   const first = tlsOf("first");
   const taken = ["127.0.0.1:1", "10.0.0.1:1"].flatMap((address) =>
-    peerTakes(address, first, chainedTls({ link, isNameless: true })),
+    peerTakes(address, first, chainedTls({ link, leaf: "nameless" })),
   );
   expect(taken).toEqual([false, true]);
 });
+
+test("a node's certificate must be for servers, and its root among the authorities", () => {
+  const [first, chained] = [tlsOf("first"), chainedTls({ link })];
+  const { linkCert, ca } = chained;
+  const later = [
+    chainedTls({ link, leaf: "for clients" }),
+    { ...chained, ca: linkCert },
+    { ...chained, ca: first.ca + linkCert },
+    { ...chained, cert: chained.cert.replace(linkCert, ""), ca: linkCert + ca },
+  ];
+  expect(peerTakes("127.0.0.1:1", first, ...later)).toEqual([false, false, false, true]);
+});
+
+test.each([
+  ["bun", ["-e"]],
+  ["deno", ["eval", "--no-lock"]],
+])(
+  "on %s, a wildcard stands for one label, in capitals too",
+  async (runtime, how) => {
+    const { cert } = chainedTls({ link, leaf: "wildcard" });
+    const program = `import { isValidFor } from "./src/tls/certificate.ts";
+      const hosts = ["a.log.example", "A.Log.example", "a.log.example.", "a.b.log.example"];
+      console.log(hosts.map((host) => isValidFor(${JSON.stringify(cert)}, host)).join())`;
+    const cwd = join(import.meta.dir, "../..");
+    const { stdout } = Bun.spawn([join(cwd, "node_modules/.bin", runtime), ...how, program], {
+      cwd,
+    });
+    expect(await new Response(stdout).text()).toBe("true,true,true,false\n");
+  },
+  60_000,
+);
 
 const askedAt = (host: string, given = {}) => {
   const ports = { http: "0.0.0.0:1", kafka: `${host}:2`, listen: parseAddress(`${host}:3`)! };

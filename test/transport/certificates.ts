@@ -40,14 +40,14 @@ export function chainedTls({
   linkDays,
   days,
   fromDays,
-  isNameless,
+  leaf = "named",
 }: {
   readonly link: "authority" | "node" | "for clients" | "for both" | "for any";
   readonly rootDays?: number;
   readonly linkDays?: number;
   readonly days?: number;
   readonly fromDays?: number;
-  readonly isNameless?: boolean;
+  readonly leaf?: "named" | "nameless" | "wildcard" | "for clients";
 }): PeerTls & { readonly linkCert: string } {
   const [root, middle, node] = [0, 1, 2].map(() =>
     generateKeyPairSync("ec", { namedCurve: "P-256" }),
@@ -61,11 +61,17 @@ export function chainedTls({
     "for both": [...isAuthority, purposes(clientAuth, serverAuth)],
     "for any": [...isAuthority, purposes(anyPurpose)],
   };
+  const leaves = {
+    named: nodeNames,
+    nameless: [purposes(serverAuth)],
+    wildcard: [extension("551d11", der(0x04, sequence(der(0x82, Buffer.from("*.log.example")))))],
+    "for clients": [...nodeNames, purposes(clientAuth)],
+  };
   const own = { subject: "node", publicKey: node.publicKey, issuer: middleIssuer };
   const chain = [
     certificate({
       ...own,
-      extensions: isNameless ? [purposes(serverAuth)] : nodeNames,
+      extensions: leaves[leaf],
       days,
       fromDays,
     }),
