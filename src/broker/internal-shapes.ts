@@ -58,8 +58,8 @@ const isConnectorOffsets = (topic: string): boolean => topic.startsWith("__conne
 
 /** Of a topic that names no factor; null: min(3, machines). `usual` is default.replication.factor, which does not thin out what
  *  other topics depend on: with one disk all schemas would go, and their ids be given out again. */
-export function factorOf(topic: Configured, usual: number | null): number | null {
-  const isVital = isOwnTable(topic) || isConnectorOffsets(topic.name);
+export function factorOf(topic: string, usual: number | null): number | null {
+  const isVital = topic === schemasTopic || isConnectorOffsets(topic);
   return isVital && usual !== null && usual < defaultFactorMax ? null : usual;
 }
 

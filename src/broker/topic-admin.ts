@@ -355,7 +355,7 @@ export class TopicAdmin {
     const checked = checkTopicConfigs(name, wish.configs ?? {});
     if (!checked.ok) return checked;
     const layout = this.#layout(checked.values);
-    const usual = factorOf({ name, configs: checked.values }, replicationFactor);
+    const usual = factorOf(name, replicationFactor);
     // The default gives way to the regions: nobody can name a factor for a query's changelog.
     const holds = !("placement.only" in checked.values) || (usual ?? 0) <= layout.machines;
     const factor = replicas?.[0]?.length ?? asked(wish.replicationFactor) ?? (holds ? usual : null);

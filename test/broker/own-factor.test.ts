@@ -19,3 +19,10 @@ test("schemas and the offsets of connectors have three replicas where the defaul
   const topics = await Promise.all(names.map((name) => admin.describeTopic(name)));
   expect(topics.map(({ replicationFactor }) => replicationFactor)).toEqual([3, 3, 1, 1]);
 }, 60_000);
+
+test("so has a _schemas that is made before the built-in registry takes it over", async () => {
+  await using cluster = await startCluster({ settings: { "default.replication.factor": "1" } });
+  const { admin } = connect(cluster.url);
+  await admin.createTopic("_schemas", { configs: { "cleanup.policy": "compact" } });
+  expect(await admin.describeTopic("_schemas")).toMatchObject({ replicationFactor: 3 });
+}, 60_000);
