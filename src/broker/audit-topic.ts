@@ -25,7 +25,7 @@ export async function appendAudit(
     timestamp,
   }));
   const append = { topic: auditTopic, partition: 0, records };
-  const how = { timeoutMs: 10_000, trusted: true, internal: true } as const;
+  const how = { timeoutMs: 10_000, trusted: true, internal: true, hasOwnTimes: true } as const;
   const outcome = await produceRecords({ slabs, producing }, append, how);
   return outcome.ok ? null : outcome;
 }

@@ -156,6 +156,8 @@ export interface ProduceRequest {
   readonly trusted: boolean;
   /** The node itself writes, so the topic may be an internal one. */
   readonly internal?: true;
+  /** No client chose a timestamp, so none is too old, however long ago the node read its clock. */
+  readonly hasOwnTimes?: true;
 }
 
 export interface Appended extends Omit<AppendedBatch, "leaderAck"> {

@@ -9,7 +9,8 @@ import { produceRecords } from "./produce-records.ts";
 
 export const appendMs = 10_000;
 
-/** One batch, with acks=all. False: the log ends elsewhere, and nothing was written. Throws other refusals as Faults. */
+/** One batch, with acks=all, of records that bear the node's time. False: the log ends elsewhere, and nothing was written.
+ *  Throws other refusals as Faults. */
 export async function appendIfEndsAt(
   { slabs, broker }: { readonly slabs: SlabPool; readonly broker: Pick<Broker, "records"> },
   end: Readonly<{ topic: string; topicId: string; offset: number; internal?: true }>,
@@ -17,7 +18,7 @@ export async function appendIfEndsAt(
 ): Promise<boolean> {
   const { topic, topicId, offset, internal } = end;
   const append = { topic, topicId, partition: 0, records, conditions: { expectedOffset: offset } };
-  const how = { timeoutMs: appendMs, trusted: true, internal };
+  const how = { timeoutMs: appendMs, trusted: true, internal, hasOwnTimes: true } as const;
   const outcome = await produceRecords({ slabs, producing: broker.records }, append, how);
   if (outcome.ok) return true;
   if (outcome.code === "expected_offset_mismatch" && outcome.sideEffects === "none") return false;

@@ -233,7 +233,7 @@ export class Producing {
 
   /** A trusted batch is walked only when a bound is in doubt. */
   #check(
-    { trusted, internal }: ProduceRequest,
+    { trusted, internal, hasOwnTimes }: ProduceRequest,
     { topic: name, partition, batch }: PartitionAppend,
     topic: Topic,
   ): Prepared {
@@ -248,7 +248,9 @@ export class Producing {
     const now = this.#parts.world.now();
     if (trusted && withinRules(batch.bytes, topic, now)) return this.#recoded(batch, topic);
     if (topic.settings.timestampType === "LogAppendTime") clearHugeTimestamps(batch.bytes);
-    const valid = this.#parts.large.check(batch, rulesOf(topic, now), topic.view.name);
+    const rules = rulesOf(topic, now);
+    const held = hasOwnTimes ? { ...rules, timestampBeforeMaxMs: Infinity } : rules;
+    const valid = this.#parts.large.check(batch, held, topic.view.name);
     return valid instanceof Promise
       ? valid.then((late) => this.#judge(batch, late, topic))
       : this.#judge(batch, valid, topic);
