@@ -73,6 +73,8 @@ export async function backUp(parts: BackupParts, wish: BackupWish): Promise<Mani
       "request_timed_out",
       `Cannot copy ${copied.torn}: a transaction might be there in part. If records of an open one were deleted, wait for its end. Else the topic is compacted faster than it is copied: raise its min.compaction.lag.ms`,
     );
+  // Again: without a topic that was deleted meanwhile it may be empty, and pruning would keep it in place of all others.
+  checkSelection(wish.topics, copied);
   const manifest = {
     ...cut,
     number,

@@ -287,9 +287,16 @@ export async function commit(
   );
   if (!done.ok && done.code === "unknown_member_id") return false;
   for (const { code } of granted(done).topics.flatMap(({ partitions }) => partitions))
-    if (code !== null)
-      throw new Fault(code, `Cannot copy the offsets of group ${groupId}: ${code}`);
+    if (code !== null) {
+      const why = code === "offset_metadata_too_large" ? roomNeededBy(offsets) : code;
+      throw new Fault(code, `Cannot copy the offsets of group ${groupId}: ${why}`);
+    }
   return true;
+}
+
+function roomNeededBy(offsets: Group["offsets"]): string {
+  const longest = offsets.reduce((max, { metadata }) => Math.max(max, metadata.length), 0);
+  return `this cluster's offset.metadata.max.bytes must be at least ${longest}`;
 }
 
 /** false: the group has members. */

@@ -68,6 +68,20 @@ test("a group whose offsets are larger than a request comes back", async () => {
   expect(granted(await target.broker.groups.list(anywhere))).toMatchObject([{ groupId: "g" }]);
 });
 
+test("a restore names the setting that has no room for the metadata of an offset", async () => {
+  using folder = newFolder();
+  await using site = await startSite();
+  await site.create("noted");
+  const offsets = [{ topic: "noted", partition: 0, offset: 0, metadata: "x".repeat(11) }];
+  const groups = [{ groupId: "g", configs: [], offsets, startOffsets: [] }];
+  await folder.archive.addManifest({ ...(await site.backUp(folder)), number: 2, groups });
+  await using target = await startSite({ settings: { "offset.metadata.max.bytes": "10" } });
+  const { code, err } = await target.run(`restore ${folder.path}`);
+  expect(code).toBe(1);
+  expect(err).toContain("offset.metadata.max.bytes must be at least 11");
+  expect((await target.run(`restore ${folder.path} --skip-groups`)).code).toBe(0);
+});
+
 test("the configs of a group without offsets come back, but not with a single topic", async () => {
   using folder = newFolder();
   await using a = await startSite();

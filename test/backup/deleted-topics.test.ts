@@ -1,8 +1,8 @@
-// Topics that are deleted while a backup notes where the logs end, as expiring streams are all the time.
+// Topics that are deleted during a backup, as expiring streams are all the time.
 
 import { afterAll, expect, spyOn, test } from "bun:test";
 import { granted } from "../../src/errors.ts";
-import { newFolder, startSite } from "./site.ts";
+import { newFolder, startSite, watched } from "./site.ts";
 
 const a = await startSite();
 afterAll(() => a.stop());
@@ -33,4 +33,18 @@ test("a backup ends though a topic is deleted at each look; it names that one, a
     groups: [{ offsets: [{ topic: "stays", offset: 1 }] }],
     notes: ["goes is left out: it was deleted meanwhile"],
   });
+}, 60_000);
+
+test("no backup is written without the topic that --topic names, for --keep would take it for the newest", async () => {
+  using folder = newFolder();
+  await a.create("named");
+  await a.write("named", ["k=v"]);
+  const wish = { topics: ["named"] };
+  await a.backUp(folder, wish);
+  const racing = watched(
+    a.cluster,
+    (verb) => verb === "compare" && a.broker.topics.delete("named"),
+  );
+  expect(await a.backUp(folder, wish, racing).catch(String)).toContain("named matches no topic");
+  expect(await folder.archive.numbers()).toEqual([1]);
 }, 60_000);
