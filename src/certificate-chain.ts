@@ -79,3 +79,30 @@ export function certificatesIn(pem: string, max = Infinity): X509Certificate[] {
 }
 
 export const chainMax = 16;
+
+/** By the extended key usage (RFC 5280, 4.2.1.12), which Deno's X509Certificate does not tell. */
+export function isForServers({ raw }: X509Certificate): boolean {
+  const [extendedKeyUsage, anyPurpose, serverAuth] = ["551d25", "551d2500", "2b06010505070301"];
+  const fields = contentsOf(listIn(raw)[0], Infinity);
+  // Seven fields are always there; extensions come last.
+  const extensions = fields.length > 7 ? listIn(fields.at(-1)!) : [];
+  return extensions
+    .map((extension) => contentsOf(extension))
+    .filter(([id]) => id.toString("hex") === extendedKeyUsage)
+    .map((parts) => listIn(parts.at(-1)!).map((id) => id.toString("hex")))
+    .every((purposes) => purposes.includes(serverAuth) || purposes.includes(anyPurpose));
+}
+
+const listIn = (sequence: Buffer): Buffer[] => contentsOf(contentsOf(sequence)[0], Infinity);
+
+/** Of the first `max` elements of DER. */
+export function contentsOf(bytes: Buffer, max = 3): Buffer[] {
+  const contents: Buffer[] = [];
+  for (let at = 0; at < bytes.length && contents.length < max;) {
+    const lengthBytes = Math.max(0, bytes[at + 1] - 0x80);
+    const start = at + 2 + lengthBytes;
+    at = start + (lengthBytes === 0 ? bytes[at + 1] : bytes.readUIntBE(at + 2, lengthBytes));
+    contents.push(bytes.subarray(start, at));
+  }
+  return contents;
+}

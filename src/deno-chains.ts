@@ -10,7 +10,13 @@ import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import process from "node:process";
 import tls from "node:tls";
-import { certificatesIn, chainMax, trustedLeaf } from "./certificate-chain.ts";
+import {
+  certificatesIn,
+  chainMax,
+  contentsOf,
+  isForServers,
+  trustedLeaf,
+} from "./certificate-chain.ts";
 import { systemWorld } from "./world.ts";
 
 interface DenoSocket {
@@ -85,33 +91,6 @@ function strictCertificate(bytes: Buffer): X509Certificate {
   const right = der(0x30, der(0x30, signed), der(0x30, algorithm), bits);
   if (!right.equals(bytes) || !version.equals(der(0x02, Buffer.of(2)))) throw new RangeError();
   return new X509Certificate(bytes);
-}
-
-/** By the extended key usage (RFC 5280, 4.2.1.12), which Deno's X509Certificate does not tell. */
-export function isForServers({ raw }: X509Certificate): boolean {
-  const [extendedKeyUsage, anyPurpose, serverAuth] = ["551d25", "551d2500", "2b06010505070301"];
-  const fields = contentsOf(listIn(raw)[0], Infinity);
-  // Seven fields are always there; extensions come last.
-  const extensions = fields.length > 7 ? listIn(fields.at(-1)!) : [];
-  return extensions
-    .map((extension) => contentsOf(extension))
-    .filter(([id]) => id.toString("hex") === extendedKeyUsage)
-    .map((parts) => listIn(parts.at(-1)!).map((id) => id.toString("hex")))
-    .every((purposes) => purposes.includes(serverAuth) || purposes.includes(anyPurpose));
-}
-
-const listIn = (sequence: Buffer): Buffer[] => contentsOf(contentsOf(sequence)[0], Infinity);
-
-/** Of the first `max` elements. */
-function contentsOf(bytes: Buffer, max = 3): Buffer[] {
-  const contents: Buffer[] = [];
-  for (let at = 0; at < bytes.length && contents.length < max;) {
-    const lengthBytes = Math.max(0, bytes[at + 1] - 0x80);
-    const start = at + 2 + lengthBytes;
-    at = start + (lengthBytes === 0 ? bytes[at + 1] : bytes.readUIntBE(at + 2, lengthBytes));
-    contents.push(bytes.subarray(start, at));
-  }
-  return contents;
 }
 
 /** Throws from 32 KiB on: a padded signature must not make a certificate too long for Deno's parser. */

@@ -6,8 +6,13 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
-import { certificatesIn, chainEnd, hasRootOf, trustedLeaf } from "../certificate-chain.ts";
-import { isForServers } from "../deno-chains.ts";
+import {
+  certificatesIn,
+  chainEnd,
+  hasRootOf,
+  isForServers,
+  trustedLeaf,
+} from "../certificate-chain.ts";
 import { Fault, messageOf } from "../errors.ts";
 import { contextOf, type ServerTls } from "../sockets/tls.ts";
 import type { PeerTls } from "../transport/peer-auth.ts";
