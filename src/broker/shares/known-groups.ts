@@ -33,6 +33,8 @@ export const endAtFirstLease = Number.MAX_SAFE_INTEGER;
 /** "latestOfOnline": offline partitions are not waited for. */
 type Start = NonNullable<ShareConfigs["from"]> | "latestOfOnline";
 
+type Beginning = Pick<ShareConfigs, "isolation"> & { readonly from: Start };
+
 interface Known {
   configs: Promise<ShareConfigs | Refusal>;
   /** Monotonic, ms. */
@@ -63,7 +65,9 @@ export class KnownGroups {
     }
     const beginning = Array.from(topics, async (topic) => {
       const { topicId } = topic.state;
-      const begun = known.begun.get(topicId) ?? this.#begin(groupId, topic, startOf(from, configs));
+      const begun =
+        known.begun.get(topicId) ??
+        this.#begin(groupId, topic, { ...configs, from: startOf(from, configs) });
       known.begun.set(topicId, begun);
       const refusal = await begun;
       if (refusal !== null) known.begun.delete(topicId);
@@ -109,11 +113,11 @@ export class KnownGroups {
   }
 
   /** In all partitions at once: with "latest", what is written behind the first lease is not missed in any of them. */
-  async #begin(groupId: string, topic: Topic, from: Start) {
+  async #begin(groupId: string, topic: Topic, beginning: Beginning) {
     const { topicId } = topic.state;
     try {
       if ((await begunTopics(this.#parts, groupId)).has(topicId)) return null;
-      const startOffsets = await this.startOffsets(topic, from);
+      const startOffsets = await this.startOffsets(topic, beginning);
       granted(await askState(this.#parts, { kind: "begin", groupId, topicId, startOffsets }));
       return null;
     } catch (thrown) {
@@ -122,8 +126,11 @@ export class KnownGroups {
   }
 
   /** Throws where a partition's leader does not tell. */
-  async startOffsets({ name, partitions: length }: Topic, from: Start) {
+  async startOffsets({ name, partitions: length }: Topic, beginning: Beginning) {
     const { offsets, world } = this.#parts;
+    const { from } = beginning;
+    // From the high watermark, a committed reader would get only the rest of a transaction that is open.
+    const isolation = typeof from === "string" ? beginning.isolation : "uncommitted";
     const at = async (spec: "latest" | { readonly timestamp: number }) => {
       const wanted = Array.from({ length }, (_, partition) => ({
         topic: name,
@@ -131,7 +138,7 @@ export class KnownGroups {
         at: spec,
       }));
       const skipsOffline = from === "latestOfOnline";
-      const found = await offsets.list(wanted, { isolation: "uncommitted", skipsOffline });
+      const found = await offsets.list(wanted, { isolation, skipsOffline });
       return found.map((one) => {
         const isSkipped = skipsOffline && !one.ok && offsets.isOffline(name, one.partition);
         return isSkipped ? endAtFirstLease : granted(one).offset;

@@ -96,14 +96,14 @@ export async function setOffsets(
 async function beginAndSet(
   parts: OffsetsParts,
   { groupId, offsets }: { readonly groupId: string; readonly offsets: readonly StartOffset[] },
-  { from }: ShareConfigs,
+  { from = "earliest", isolation }: ShareConfigs,
 ): Promise<Done> {
   const begun = await begunTopics(parts, groupId);
   const steps: Step[] = [];
   for (const [topicId, own] of Map.groupBy(offsets, (one) => one.topicId)) {
     const topic = parts.topics.byId(topicId);
     if (topic === null || begun.has(topicId)) continue;
-    const startOffsets = await parts.known.startOffsets(topic, from ?? "earliest");
+    const startOffsets = await parts.known.startOffsets(topic, { from, isolation });
     for (const { partition, startOffset } of own) startOffsets[partition] = startOffset;
     steps.push({ kind: "begin", groupId, topicId, startOffsets });
   }
