@@ -132,7 +132,7 @@ export class ClusterView {
     const logIds = shown.map(({ topic, partition }) => topic.logId(partition));
     const isLocal = of.local === true;
     const [controllerGroup, reports] = await Promise.all([
-      this.#controllerGroup(isLocal),
+      this.controllerGroup(isLocal),
       isLocal ? logs.reportsHere(logIds) : reportsAwake(logs, logIds),
       !isLocal && of.countsLeads === true ? this.#learnLeaders(all) : null,
     ]);
@@ -303,7 +303,8 @@ export class ClusterView {
     return await logs.peers.ask(verbs.transfer, { toNode }, asked, { expires: true });
   }
 
-  async #controllerGroup(isLocal: boolean): Promise<ControllerStatus> {
+  /** As its leader tells; without members if that one does not, or is another node and `isLocal`. */
+  async controllerGroup(isLocal: boolean): Promise<ControllerStatus> {
     const here = this.controllerHere();
     if (here !== null) return here;
     const { controller, logs, nodeId } = this.#parts;

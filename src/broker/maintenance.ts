@@ -60,7 +60,10 @@ async function statusOf(parts: BrokerParts, nodeId: number): Promise<Maintenance
   const node = controller.state.nodes.get(nodeId);
   const isEmptied = node?.maintenance === "drain" || node?.draining === true;
   const view = isEmptied ? await parts.plannerView.ask() : null;
-  const reports = await reportsOf(parts, nodeId);
+  const [reports, ofMetadata] = await Promise.all([
+    reportsOf(parts, nodeId),
+    cluster.controllerGroup(!cluster.reaches(nodeId)),
+  ]);
   const { state } = controller;
   const mode = state.nodes.get(nodeId)?.maintenance;
   if (mode === undefined) return unknownNode(nodeId, "describe");
@@ -80,7 +83,7 @@ async function statusOf(parts: BrokerParts, nodeId: number): Promise<Maintenance
     quorums: [idsOf(controller.replica.members.voters)],
   };
   const needed = [metadata, ...held].flatMap(({ topic, partition, quorums: likely }) => {
-    const report = topic && reports.get(logIdOf({ topicId: topic.topicId, partition }));
+    const report = topic ? reports.get(logIdOf({ topicId: topic.topicId, partition })) : ofMetadata;
     const voting = report?.members.filter(({ voter }) => voter) ?? [];
     const told = topic && isMoving(topic, partition) ? idsOf(voting) : [];
     // As after a recovery: the others are assigned, but a silent one gets no vote.

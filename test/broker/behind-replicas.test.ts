@@ -22,18 +22,21 @@ async function whole() {
   return { cluster, inSync };
 }
 
-/** Node 3 is heard and has a sound disk, but gets no entries of "t" for so long. */
-async function behindFor(ms: number) {
-  const { cluster, inSync } = await whole();
-  const { topicId } = cluster.broker(1).topics.named("t")!;
+/** Node 3 is heard and has a sound disk, but gets no entries of the logs whose ids begin so. */
+function starve(prefix: string): void {
   const receive = Reflect.get(HostedReplica.prototype, "receive");
   spyOn(HostedReplica.prototype, "receive").mockImplementation(function (
     this: HostedReplica,
     message,
   ) {
-    const isCut = this.identity.nodeId === 3 && this.logId.startsWith(topicId);
+    const isCut = this.identity.nodeId === 3 && this.logId.startsWith(prefix);
     if (!isCut || message.type !== "MsgApp") receive.call(this, message);
   });
+}
+
+async function behindFor(ms: number) {
+  const { cluster, inSync } = await whole();
+  starve(cluster.broker(1).topics.named("t")!.topicId);
   must(await cluster.until(cluster.append(1, "t", ["b"])));
   await cluster.world.run(ms);
   return { cluster, inSync };
@@ -85,4 +88,16 @@ test.each([
   const { code, err } = await runLine(line, { onPause: () => cluster.world.run(1_000) });
   expect(code).toBe(exit);
   expect(err).toContain(exit === 0 ? "Drained node 3" : "no majority; node 3 is behind");
+});
+
+test("a drain does not count on a replica of the metadata that is behind", async () => {
+  const { cluster } = await whole();
+  starve("controller");
+  const verbs = cluster.broker(2).cluster;
+  expect(await cluster.until(verbs.setMaintenance(2, "restart"))).toMatchObject({ neededBy: 0 });
+  await cluster.world.run(40_000);
+  expect(await cluster.until(verbs.maintenance(2))).toMatchObject({
+    obstacles: [{ topic: null, detail: expect.stringContaining("node 3 is behind") }],
+  });
+  expect(await cluster.until(verbs.maintenance(3))).toMatchObject({ neededBy: 0 });
 });
