@@ -360,7 +360,8 @@ export interface TopicVerbs {
 
   describe(name: string): TopicDescription | Refusal;
   /** In order of partition. The value itself when this node leads all of them, else the leaders are asked (bounded;
-   *  what a leader does not tell comes from this node's own knowledge). `onNode`: only those with a replica there. */
+   *  what a leader does not tell comes from this node's own knowledge). `onNode`, this node's id: only those with a
+   *  replica here, and `bytes` are that replica's. */
   describePartitions(
     name: string,
     onNode?: number,

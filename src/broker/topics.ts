@@ -196,7 +196,10 @@ export class Topic {
   ): readonly PartitionDescription[] | Promise<readonly PartitionDescription[]> {
     const isWanted = (_: unknown, partition: number): boolean =>
       onNode === undefined || idsOf(withLeaving(this.#state, partition)).includes(onNode);
-    const describe = (told: PartitionReports) => this.#described(told).filter(isWanted);
+    // With the leader's size, a copy that has just begun would look whole.
+    const sized = (one: PartitionDescription): PartitionDescription =>
+      onNode === undefined ? one : { ...one, bytes: this.bytes(one.partition) };
+    const describe = (told: PartitionReports) => this.#described(told).filter(isWanted).map(sized);
     const reports = reportsAwake(this.#logs, this.logIds().filter(isWanted));
     return reports instanceof Promise ? reports.then(describe) : describe(reports);
   }

@@ -1,6 +1,7 @@
 // Partitions without a majority must not hold up a client's other partitions. In virtual time.
 
 import { describe, expect, spyOn, test } from "bun:test";
+import type { PartitionDescription } from "../../src/broker/broker.ts";
 import { askEveryCoordinator } from "../../src/broker/coordinators.ts";
 import type { LocalBroker } from "../../src/broker/local-broker.ts";
 import { Addresses, type Ways } from "../../src/kafka/addresses.ts";
@@ -464,6 +465,32 @@ test("moves of many topics wait for no other partition, and once for the control
   expect(await move(many, null)).toBeLessThan(1_000);
   cluster.node(2).crash();
   expect(await move(many, [2, 1], 7)).toBeLessThan(4_000);
+}, 30_000);
+
+test("DescribeLogDirs tells how much of a new replica is there, not the leader's size", async () => {
+  const { cluster, world, services } = await atFirstNode({ advertise: gateway });
+  const place = { topic: "u", partition: 0 };
+  must(await cluster.until(cluster.broker(3).topics.create({ name: "u", replicas: [[3]] })));
+  const appends = [{ ...place, batch: batchOf("a") }];
+  await cluster.until(
+    cluster.broker(3).records.produce({ trusted: false, acks: "all", timeoutMs: 30_000, appends }),
+  );
+  const request = { topics: [{ topic: "u", partitions: [0] }] };
+  const expectSize = async (partitionSize: number) => {
+    const told = await cluster.until(
+      ask(services, { name: "DescribeLogDirs", version: 1, request }),
+    );
+    expect(told).toMatchObject({ results: [{ topics: [{ partitions: [{ partitionSize }] }] }] });
+  };
+  const [{ bytes }] = (await cluster
+    .broker(3)
+    .topics.describePartitions("u")) as PartitionDescription[];
+  expect(bytes).toBeGreaterThan(0);
+  cluster.node(1).diskMs.append = 400;
+  await cluster.until(services.broker.cluster.reassign([{ ...place, nodes: [1] }]));
+  await expectSize(0);
+  await world.run(30_000);
+  await expectSize(bytes);
 }, 30_000);
 
 test("DescribeLogDirs waits for no partition that lies elsewhere", async () => {
