@@ -14,17 +14,15 @@ export async function clusterPlacement({ options, terminal }: Invocation): Promi
     alters ? { method: "PATCH", body } : {},
   );
   const placement = json as ClusterPlacement;
-  await terminal.out(`${options.json ? JSON.stringify(json) : describe(placement).join("\n")}\n`);
+  const lines = describe(placement, options.token === undefined ? "" : " that you may see");
+  await terminal.out(`${options.json ? JSON.stringify(json) : lines.join("\n")}\n`);
   return alters || placement.faults.length === 0 ? 0 : 1;
 }
 
-function describe({
-  defaults,
-  home,
-  machines,
-  faults,
-  warnings,
-}: ClusterPlacement): readonly string[] {
+function describe(
+  { defaults, home, machines, faults, warnings }: ClusterPlacement,
+  which: string,
+): readonly string[] {
   return [
     ...tableLines([...Object.entries(defaults), ...(home === null ? [] : [["home region", home]])]),
     "",
@@ -34,7 +32,9 @@ function describe({
     ]),
     ...warnings,
     "",
-    faults.length === 0 ? "Every topic lies as its configs want." : "Not as their configs want:",
+    faults.length === 0
+      ? `Every topic${which} lies as its configs want.`
+      : "Not as their configs want:",
     ...faults.map(({ topic, detail }) => `  ${topic}: ${detail}`),
   ];
 }

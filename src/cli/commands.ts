@@ -247,6 +247,7 @@ const rows: readonly Command[] = [
       "after the last record that it printed. A topic that is not there yet is waited for. A null value is printed as\n" +
       "null. --key-separator is a tab unless given. Only --format json keeps a record with line ends on one line.\n" +
       "If records are deleted before their turn, --until-end says so, prints the rest and, without --group, exits with 1.\n" +
+      "A tail whose topic is deleted ends, with 1 if it has not reached --max.\n" +
       "With --group it is a member: it prints its share, commits what is printed, and hands over when it ends.\n" +
       "--until-end then stops once the group has passed the end, or when this member has got nothing for 3 s.\n" +
       "It exits with 1 if records are left and no other member that reads the topic is heard within 20 s.\n" +
@@ -298,7 +299,7 @@ const rows: readonly Command[] = [
     summary: "Show a group's members, offsets and lag",
     about:
       "Shows the members with what they read, the offsets that are committed, the lag in records and in time, and why the\n" +
-      "group rebalanced last.",
+      "group rebalanced last. The exit code is 1 if a partition cannot be read: the lag may be larger then.",
     options: ["url", "configFile", "json"],
     examples: [
       ["rivulet groups describe billing", "for a person"],

@@ -73,6 +73,8 @@ export async function consume(call: Invocation): Promise<number> {
     if (call.options.untilEnd) return await readToEnd(client, { call, printer, told });
     await follow(client, { call, printer, told });
     await printer.flush();
+    // A tail ends before --max only with its topic.
+    return call.options.max === null || printer.done ? 0 : 1;
   } catch (thrown) {
     if (!(thrown instanceof RivuletError)) throw thrown;
     if (thrown.code === "connection_failed") throw unreachable(base, thrown);
@@ -86,7 +88,6 @@ export async function consume(call: Invocation): Promise<number> {
   } finally {
     leaving.abort();
   }
-  return 0;
 }
 
 /** What a person is told while records do not come. A node that never answered is a wrong URL, or none. */

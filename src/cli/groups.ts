@@ -3,8 +3,10 @@
 import type { GroupView } from "../../edge/client/group-view.ts";
 import { parseZonedTime } from "../iso-time.ts";
 import { isObject } from "../parsed-json.ts";
+import { plural } from "../plural.ts";
 import type { Invocation } from "./commands.ts";
 import { Client, segment } from "./client.ts";
+import { partitionName } from "./cluster-answers.ts";
 import { WrongUsage } from "./failure.ts";
 import { escapeCell, tableLines, timeText, waitingText } from "./format.ts";
 import { print } from "./outcome.ts";
@@ -27,11 +29,12 @@ export async function listGroups({ options, terminal }: Invocation): Promise<num
     await print({ options, terminal }, group, [[escapeCell(name), type, state].join("\t")]);
     count++;
   }
+  const which = options.token === undefined ? "" : " that you may see";
   if (count === 0 && !options.json)
     terminal.say(
       options.prefix === null
-        ? "There are no groups. Join one: rivulet consume TOPIC --group NAME"
-        : `No group begins with ${options.prefix}`,
+        ? `There are no groups${which}. Join one: rivulet consume TOPIC --group NAME`
+        : `No group${which} begins with ${options.prefix}`,
     );
   return 0;
 }
@@ -42,7 +45,13 @@ export async function describeGroup(call: Invocation): Promise<number> {
   const scope = options.token === undefined ? "" : " in the topics that you may see";
   const text = options.json ? JSON.stringify(json) : describe(json as Group, scope);
   await terminal.out(`${text}\n`);
-  return 0;
+  // They count as the node last knew them, often as 0: a script that waits for no lag would go on.
+  const untold = (json as Group).partitions.filter(({ lagMs }) => lagMs === null);
+  if (untold.length === 0) return 0;
+  terminal.say(
+    `The lag may be larger: ${plural(untold.length, "partition")} cannot be read, such as ${partitionName(untold[0])}`,
+  );
+  return 1;
 }
 
 function describe(group: Group, scope: string): string {

@@ -63,7 +63,10 @@ export const removalText = (nodeId: number): string =>
 export async function clusterRebalance({ options, terminal }: Invocation): Promise<number> {
   const { pause, resume } = options;
   if (pause && resume) throw new WrongUsage("Either --pause or --resume");
-  const { json } = await new Client(options).ask(
+  const client = new Client(options);
+  const headers = { "rivulet-consistency": "local" };
+  const { nodes } = (await client.ask("/v1/cluster", { headers })).json as ClusterAnswer;
+  const { json } = await client.ask(
     "/v1/cluster/rebalance",
     pause || resume ? { method: "PATCH", body: { paused: pause } } : {},
   );
@@ -72,9 +75,12 @@ export async function clusterRebalance({ options, terminal }: Invocation): Promi
     ...nodeLines(plan),
     "",
     ...(options.plan ? plan.moves.map(moveLine) : []),
-    ...summaryLines(plan),
+    ...summaryLines(plan, options.token === undefined ? "" : " in the topics that you may see"),
   ];
   await terminal.out(`${options.json ? JSON.stringify(plan) : lines.join("\n")}\n`);
+  for (const { nodeId } of nodes)
+    if (!plan.nodes.some((one) => one.nodeId === nodeId))
+      terminal.say(`Node ${nodeId} did not answer: its disk and load are left out of the plan`);
   return 0;
 }
 
@@ -167,10 +173,13 @@ function moveLine(move: RebalancePlan["moves"][number]): string {
   return `${partitionName(move)}: ${move.kind} from node ${move.from} to ${move.to}, ${byteText(move.bytes)}`;
 }
 
-function summaryLines({ paused, moving, moves, bytes, seconds }: RebalancePlan): readonly string[] {
+function summaryLines(
+  { paused, moving, moves, bytes, seconds }: RebalancePlan,
+  scope: string,
+): readonly string[] {
   return [
     moves.length === 0
-      ? "No move is planned."
+      ? `No move is planned${scope}.`
       : `Moves planned: ${moves.length}, with ${byteText(bytes)} to copy in ${timeText(1_000 * seconds)} or more.`,
     ...(moving > 0 ? [`Partitions that are moving now: ${moving}.`] : []),
     ...(paused ? ["Paused: rivulet cluster rebalance --resume"] : []),

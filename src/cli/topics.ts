@@ -4,7 +4,7 @@ import { plural } from "../plural.ts";
 import { isObject } from "../parsed-json.ts";
 import type { Invocation } from "./commands.ts";
 import { tableLines } from "./format.ts";
-import { Client, segment } from "./client.ts";
+import { Client, describeProblem, segment } from "./client.ts";
 import { WrongUsage } from "./failure.ts";
 import { nameValues } from "./name-value.ts";
 import { print, tell } from "./outcome.ts";
@@ -75,13 +75,22 @@ export async function createTopic({ options, positionals, terminal }: Invocation
 }
 
 export async function describeTopic(call: Invocation): Promise<number> {
-  const { options, positionals } = call;
+  const { options, positionals, terminal } = call;
   const path = `/v1/topics/${segment(positionals[0])}`;
   // Its session would make the next requests wait for the metadata's majority, which may be what is missing.
   const topic = (await new Client(options).ask(path)).json as Topic;
   const client = new Client(options);
-  const configs = itemsOf((await client.ask(`${path}/configs`, { accept: [403] })).json);
+  const told = await client.ask(`${path}/configs`, { accept: [403] });
+  const configs = itemsOf(told.json);
   const partitions = await Array.fromAsync(client.items<Partition>(`${path}/partitions`));
+  if (told.status === 403)
+    terminal.say(
+      `The configs of ${topic.name} are left out: ${describeProblem(told.status, told.json, client.url)}`,
+    );
+  // The table has dashes there.
+  const untold = partitions.filter((one) => !isTold(one)).map((one) => one.partition);
+  if (options.json && untold.length > 0)
+    terminal.say(`No leader has told the offsets and the size of partition ${untold.join(", ")}`);
   const json = { ...topic, configList: configs, partitionList: partitions };
   return await print(call, json, describe(topic, partitions, configs));
 }
@@ -105,10 +114,11 @@ function describe(
   ];
 }
 
+const isTold = ({ inSyncReplicas }: Partition): boolean => inSyncReplicas.length > 0;
+
 function partitionRow(one: Partition): readonly string[] {
-  const isTold = one.inSyncReplicas.length > 0;
-  const offsets = isTold ? [one.logStartOffset, one.highWatermark] : ["-", "-"];
-  return [one.partition, isTold ? one.leader : "NONE", one.replicas.join(","), ...offsets].map(
+  const offsets = isTold(one) ? [one.logStartOffset, one.highWatermark] : ["-", "-"];
+  return [one.partition, isTold(one) ? one.leader : "NONE", one.replicas.join(","), ...offsets].map(
     String,
   );
 }

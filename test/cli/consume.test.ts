@@ -79,6 +79,21 @@ test("a member says that records were deleted before it read them", async () => 
   expect(err).toMatch(/^Records are missing.*"wanted":1,"logStartOffset":3/);
 });
 
+test.each([
+  ["", 0],
+  [" --max 2", 1],
+])("a tail%s whose topic is deleted after one record exits with %d", async (flag, wanted) => {
+  const topic = `ended-${wanted}`;
+  await fill(topic, 1);
+  const onOut = () => void fetch(`${broker.url}/v1/topics/${topic}`, { method: "DELETE" });
+  const line = `consume ${topic} --from earliest${flag} --url ${broker.url}`;
+  expect(await runLine(line, { onOut })).toEqual({
+    code: wanted,
+    out: "0\n",
+    err: "The topic was deleted",
+  });
+});
+
 test("--from takes a day", async () => {
   await fill("dated", 1);
   expect((await consume("dated --from 2020-01-31 --until-end")).out).toBe("0\n");

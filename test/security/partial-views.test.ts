@@ -36,3 +36,22 @@ test("a group's lag is not none where its topics are not shown", async () => {
   const { out } = await runLine("groups describe billing", await as("ops"));
   expect(out).toContain("lag         none in the topics that you may see");
 });
+
+test.each([
+  ["groups list", "There are no groups that you may see."],
+  ["groups list --prefix b", "No group that you may see begins with b"],
+  ["cluster placement", "Every topic that you may see lies as its configs want."],
+  ["cluster rebalance", "No move is planned in the topics that you may see."],
+])("%s speaks only of what the key may see", async (line, words) => {
+  await shop.allow("blind", "describe", "cluster", "kafka-cluster");
+  const { out, err } = await runLine(line, await as("blind"));
+  expect(out + err).toContain(words);
+});
+
+test.each(["", " --json"])(
+  "topics describe%s says that it may not see the configs",
+  async (flag) => {
+    const { err } = await runLine(`topics describe orders${flag}`, await as("wide"));
+    expect(err).toContain("The configs of orders are left out");
+  },
+);
