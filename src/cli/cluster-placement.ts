@@ -4,6 +4,7 @@ import type { ClusterPlacement } from "../cluster/placement-faults.ts";
 import { Client } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { tableLines } from "./format.ts";
+import { seenPart } from "./outcome.ts";
 import { configChanges } from "./topics.ts";
 
 export async function clusterPlacement({ options, terminal }: Invocation): Promise<number> {
@@ -14,7 +15,7 @@ export async function clusterPlacement({ options, terminal }: Invocation): Promi
     alters ? { method: "PATCH", body } : {},
   );
   const placement = json as ClusterPlacement;
-  const lines = describe(placement, options.token === undefined ? "" : " that you may see");
+  const lines = describe(placement, seenPart(options));
   await terminal.out(`${options.json ? JSON.stringify(json) : lines.join("\n")}\n`);
   return alters || placement.faults.length === 0 ? 0 : 1;
 }

@@ -299,7 +299,7 @@ const rows: readonly Command[] = [
     summary: "Show a group's members, offsets and lag",
     about:
       "Shows the members with what they read, the offsets that are committed, the lag in records and in time, and why the\n" +
-      "group rebalanced last. The exit code is 1 if a partition cannot be read: the lag may be larger then.",
+      "group rebalanced last. The exit code is 1 if a partition cannot be read and counts as having no lag.",
     options: ["url", "configFile", "json"],
     examples: [
       ["rivulet groups describe billing", "for a person"],

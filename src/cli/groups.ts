@@ -9,7 +9,7 @@ import { Client, segment } from "./client.ts";
 import { partitionName } from "./cluster-answers.ts";
 import { WrongUsage } from "./failure.ts";
 import { escapeCell, tableLines, timeText, waitingText } from "./format.ts";
-import { print } from "./outcome.ts";
+import { print, seenPart } from "./outcome.ts";
 
 /** The members of answers that these commands print; there may be more. */
 interface ListedGroup {
@@ -29,7 +29,7 @@ export async function listGroups({ options, terminal }: Invocation): Promise<num
     await print({ options, terminal }, group, [[escapeCell(name), type, state].join("\t")]);
     count++;
   }
-  const which = options.token === undefined ? "" : " that you may see";
+  const which = seenPart(options);
   if (count === 0 && !options.json)
     terminal.say(
       options.prefix === null
@@ -42,11 +42,11 @@ export async function listGroups({ options, terminal }: Invocation): Promise<num
 export async function describeGroup(call: Invocation): Promise<number> {
   const { options, positionals, terminal } = call;
   const { json } = await new Client(options).ask(`/v1/groups/${segment(positionals[0])}`);
-  const scope = options.token === undefined ? "" : " in the topics that you may see";
+  const scope = seenPart(options, " in the topics");
   const text = options.json ? JSON.stringify(json) : describe(json as Group, scope);
   await terminal.out(`${text}\n`);
-  // They count as the node last knew them, often as 0: a script that waits for no lag would go on.
-  const untold = (json as Group).partitions.filter(({ lagMs }) => lagMs === null);
+  // A script that waits for no lag would go on. Not where records wait: in a large group there may be no time to find their age.
+  const untold = (json as Group).partitions.filter(({ lag, lagMs }) => lag === 0 && lagMs === null);
   if (untold.length === 0) return 0;
   terminal.say(
     `The lag may be larger: ${plural(untold.length, "partition")} cannot be read, such as ${partitionName(untold[0])}`,

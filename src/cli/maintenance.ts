@@ -11,6 +11,7 @@ import { nodeIdOf, partitionName, type ClusterAnswer } from "./cluster-answers.t
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { byteText, tableLines, timeText } from "./format.ts";
+import { seenPart } from "./outcome.ts";
 
 const lookMs = 1_000;
 const triesMax = 5;
@@ -75,7 +76,7 @@ export async function clusterRebalance({ options, terminal }: Invocation): Promi
     ...nodeLines(plan),
     "",
     ...(options.plan ? plan.moves.map(moveLine) : []),
-    ...summaryLines(plan, options.token === undefined ? "" : " in the topics that you may see"),
+    ...summaryLines(plan, seenPart(options, " in the topics")),
   ];
   await terminal.out(`${options.json ? JSON.stringify(plan) : lines.join("\n")}\n`);
   for (const { nodeId } of nodes)

@@ -30,3 +30,7 @@ export async function printEach(
   if (shown.length > 0) await terminal.out(`${shown.join("\n")}\n`);
   return 0;
 }
+
+/** Words that limit a claim about all to what the caller's key shows; none without a key. */
+export const seenPart = ({ token }: Invocation["options"], before = ""): string =>
+  token === undefined ? "" : `${before} that you may see`;

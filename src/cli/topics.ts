@@ -7,7 +7,7 @@ import { tableLines } from "./format.ts";
 import { Client, describeProblem, segment } from "./client.ts";
 import { WrongUsage } from "./failure.ts";
 import { nameValues } from "./name-value.ts";
-import { print, tell } from "./outcome.ts";
+import { print, tell, seenPart } from "./outcome.ts";
 
 /** The members of a topic that these commands print; the answer may hold more. */
 interface Topic {
@@ -43,7 +43,7 @@ export async function listTopics({ options, terminal }: Invocation): Promise<num
     ];
     await print({ options, terminal }, topic, [cells.join("\t")]);
   }
-  const which = options.token === undefined ? "" : " that you may see";
+  const which = seenPart(options);
   if (count === 0 && !options.json)
     terminal.say(
       options.prefix === null
