@@ -115,15 +115,13 @@ export class DiskMemory {
     if (this.#unknown.has(nodeId)) this.#recalled(nodeId, nothing);
   }
 
-  /** False: the packet cannot be read. */
-  onPacket({ from, head }: InPacket): boolean {
+  onPacket({ from, head }: InPacket): void {
     const reach = decodeReach(head);
-    if (!reach.ok) return false;
+    if (!reach.ok) return;
     const known = this.#remember(from, reach);
     if (reach.asks) this.#tell(from, known);
     if (reach.recalledBootId === this.#bootId)
       this.#recalled(from, { durable: reach.recalled, generation: reach.recalledGeneration });
-    return true;
   }
 
   /** What was lost is written down: the peers may forget what they knew. */

@@ -165,8 +165,7 @@ export class Session {
 
   async #round(message: Uint8Array): Promise<Round | Refusal> {
     const login = this.#login;
-    if (login === null)
-      return refuse("illegal_sasl_state", "SaslHandshake must come before SaslAuthenticate");
+    if (login === null) return illegal("SaslHandshake must come before SaslAuthenticate");
     if (message.length > limits.kafkaStrangerBytesMax)
       return refuse(
         "authentication_failed",
