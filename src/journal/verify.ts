@@ -1,7 +1,8 @@
 // `rivulet verify DIR`: every byte of a stopped node's journal, compared with its sums.
 //
 //   flat files   the scan of a start, but over all batches
-//   segments     heads, blocks and parts of states; and that they hold all that the logs have sealed
+//   segments     heads, blocks and parts of states
+//   logs         that one of those files has each entry, and the newest state
 //   copies       of states, each as its log would read it
 //
 // Promise: nothing in the folder is changed; damage is named by file, log, index and offset where an entry can be
@@ -14,21 +15,21 @@ import { isThere } from "../file-presence.ts";
 import { shareFolder, type LockOwner } from "./folder-lock.ts";
 import { firstWholeIndex, type Damage } from "./journal.ts";
 import { logIndex, offset, localReplicaId } from "../quantities.ts";
-import { seedOf } from "./block.ts";
+import { seedOf, type Run } from "./block.ts";
 import { holesAmong } from "./catalogue.ts";
 import { segmentsName, type FoundFile } from "./disk.ts";
 import { followCheckpoint } from "./checkpoint.ts";
 import { entryKindOf, rowKinds, unpackIdentity } from "./control-rows.ts";
 import type { RowHead } from "./frame.ts";
 import { lockFile } from "./lock-file.ts";
-import { LogTable, nowhere as unplaced } from "./log-table.ts";
+import { LogTable, nowhere } from "./log-table.ts";
 import { lastSealed } from "./seal-mark.ts";
 import { partSum, type SegmentFiles, type Span } from "./segment-file.ts";
 import { LibsqlFiles } from "./segment-folder.ts";
 import type { SegmentDamage } from "./segments.ts";
 import { copyOfName, isOfUse, isWholeCopy } from "./state-copies.ts";
 import { blocksOf, isDamage } from "./stored-blocks.ts";
-import { fullFilesOf } from "./flat-source.ts";
+import { eachHead, fullFilesOf } from "./flat-source.ts";
 import { scanWal, type Frame, type LostFrames } from "./wal-scan.ts";
 import { walName, walNumber } from "./wal.ts";
 import type { ReplicaLog } from "./replica-log.ts";
@@ -71,6 +72,8 @@ export function verifyFolder(
 }
 
 const noRecords = { index: null, baseOffset: null, offsetCount: 0 } as const;
+/** Only whether a flat file has a row matters here. */
+const someFile = { ...nowhere, file: 1 };
 
 class Verification {
   readonly #dir: string;
@@ -150,12 +153,22 @@ class Verification {
     const used = files.filter(({ bytes }) => bytes > 0);
     const open = (name: string) => openFlatFile(join(this.#dir, name));
     const names = used.map(({ name }) => name);
-    for (const [i, { name, endNumber }] of fullFilesOf(names, open).entries()) {
+    const full = fullFilesOf(names, open);
+    for (const [i, { name, endNumber }] of full.entries()) {
       const follow = (item: Frame | LostFrames) => this.#follow(name, item);
       const scan = (bytes: number) => scanWal({ bytes, endNumber, batches: "all", follow });
       if (readFile(open(name), scan).torn)
         this.#harmless.push(`${name} ends in a write that was cut off`);
       done(used[i]);
+    }
+    // The newest checkpoint tells of entries, and not where they lie.
+    for (const { name, endNumber } of full.slice(0, -1)) {
+      const file = open(name);
+      try {
+        eachHead(file, endNumber, (head) => this.#table?.locate(head, someFile));
+      } finally {
+        file.close();
+      }
     }
   }
 
@@ -180,7 +193,7 @@ class Verification {
     for (const head of heads) {
       if (head.kind === rowKinds.log) this.#logIds.set(head.log, unpackIdentity(head).logId);
       if (head.kind === rowKinds.checkpoint) this.#learn(head);
-      else this.#table?.follow(head.log, head, unplaced);
+      else this.#table?.follow(head.log, head, someFile);
       if (head.kind === rowKinds.part)
         this.#parts.add(`${head.log}/${head.index}/${head.baseOffset}`);
       if (entryKindOf(head.kind) !== null) this.#entries++;
@@ -219,7 +232,7 @@ class Verification {
         this.#harmless.push(`${file} is unfinished or unreadable, and nothing in it is needed`);
       else this.#fileDamage(file, detail);
     if (this.#unreadable.size > 0) return;
-    for (const hole of holes) this.#damage.push(sealedDamage(segmentsName, hole));
+    for (const hole of holes) this.#damage.push(sealedDamage(hole.file, hole));
     for (const { replica, logId, state } of logs.filter((log) => !hasState(log))) {
       const detail = `its saved state at entry ${state!.index} is missing or incomplete`;
       this.#damage.push({ file: segmentsName, replica, logId, ...noRecords, detail });
@@ -295,12 +308,27 @@ class Verification {
   }
 }
 
-/** Sealed entries that none of the log's spans has. */
+/** Entries that neither the log's spans nor the flat files have. */
 function holesOf(log: ReplicaLog, spans: readonly Span[]): SegmentDamage[] {
-  const { logStart, sealedIndex: lastIndex, flatOffset: nextOffset } = log;
+  const { logStart, lastIndex, nextOffset, sealedIndex } = log;
   const range = { firstIndex: logStart.index, lastIndex, firstOffset: logStart.offset, nextOffset };
-  const ordered = spans.toSorted((a, b) => a.firstIndex - b.firstIndex);
-  return holesAmong(ordered, { ...log.sealedName, ...range });
+  const ordered = [...spans, ...flatRuns(log)].sort((a, b) => a.firstIndex - b.firstIndex);
+  return holesAmong(ordered, { ...log.sealedName, ...range }).map((hole) =>
+    hole.firstIndex <= sealedIndex
+      ? { ...hole, file: segmentsName }
+      : { ...hole, file: "wal-*", detail: "no flat file has them" },
+  );
+}
+
+function* flatRuns(log: ReplicaLog): Iterable<Run> {
+  const { rows } = log;
+  for (let index = rows.first; index < rows.end; index++) {
+    if (rows.file(index) === 0) continue;
+    const firstIndex = index;
+    while (index + 1 < rows.end && rows.file(index + 1) !== 0) index++;
+    const [firstOffset, nextOffset] = [log.offsetAt(firstIndex), log.offsetAt(index + 1)];
+    yield { firstIndex, lastIndex: index, firstOffset, nextOffset, maxTimestamp: -1 };
+  }
 }
 
 function sealedDamage(file: string, found: SegmentDamage): Damage {

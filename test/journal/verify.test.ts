@@ -75,6 +75,27 @@ test("verify reads the copy of a state: a bad one is damage where the state is l
   expect(verifyFolder(data.path)).toMatchObject({ damage: [{ file: flat }, { file: copy }] });
 }, 60_000);
 
+test.each([
+  ["is gone", (file: string) => rmSync(file)],
+  ["is empty", (file: string) => writeFileSync(file, "")],
+])("verify names the records that a start misses when an older flat file %s", async (_, lose) => {
+  using data = mkdtempDisposableSync(join(tmpdir(), "rivulet-verify-"));
+  await using bench = new FolderJournal({}, join(data.path, "journal"));
+  await bench.open();
+  const replica = bench.create("a/0");
+  await bench.append(replica, { count: 5 });
+  await bench.append(replica, { count: 5 });
+  await bench.journal.close();
+  const older = join(bench.dir, "wal-0000000001");
+  await (await bench.open()).close();
+  expect(verifyFolder(data.path)).toMatchObject({ damage: [] });
+
+  lose(older);
+  const missed = [{ logId: "a/0", index: 1, baseOffset: 0, offsetCount: 5 }];
+  expect(verifyFolder(data.path)).toMatchObject({ damage: missed });
+  expect((await bench.open()).state(replica).damage).toMatchObject(missed);
+});
+
 function verifyFlat(bytes: Uint8Array) {
   using data = mkdtempDisposableSync(join(tmpdir(), "rivulet-verify-"));
   mkdirSync(join(data.path, "journal"));
