@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { pack } from "msgpackr/pack";
 import { mkdirSync, mkdtempDisposableSync, readdirSync, readFileSync } from "node:fs";
-import { rmSync, writeFileSync } from "node:fs";
+import { rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { crc32c } from "../../src/bytes/crc32c.ts";
@@ -94,6 +94,17 @@ test.each([
   const missed = [{ logId: "a/0", index: 1, baseOffset: 0, offsetCount: 5 }];
   expect(verifyFolder(data.path)).toMatchObject({ damage: missed });
   expect((await bench.open()).state(replica).damage).toMatchObject(missed);
+});
+
+test("verify reads the last flush where it stood, when a start was cut off in writing it again", async () => {
+  using data = mkdtempDisposableSync(join(tmpdir(), "rivulet-verify-"));
+  await using bench = new FolderJournal({}, join(data.path, "journal"));
+  await bench.open();
+  await bench.append(bench.create("a/0"), { count: 1, bytes: 8_000 });
+  await (await bench.restart()).close();
+  truncateSync(join(bench.dir, "wal-0000000002"), 4_096);
+  const harmless = ["wal-0000000002 ends in a write that was cut off"];
+  expect(verifyFolder(data.path)).toMatchObject({ entries: 1, damage: [], harmless });
 });
 
 function verifyFlat(bytes: Uint8Array) {
