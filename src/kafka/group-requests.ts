@@ -19,11 +19,6 @@ export function newMemberId({ clientId, services }: Call, instanceId: string | n
   return `${instanceId ?? clientId ?? ""}-${id}`;
 }
 
-export async function maySubscribe(call: Call, topics: readonly string[] | null): Promise<boolean> {
-  const may = (name: string): boolean => call.may("describe", { type: "topic", name });
-  return (await call.budget.map(topics ?? [], may)).every(Boolean);
-}
-
 /** By then the coordinator has it, and counts what it keeps. */
 const leftMsMax = 5_000;
 const givenUp = refuse("coordinator_not_available", "The client left during a rebalance");

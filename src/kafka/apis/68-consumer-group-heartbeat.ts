@@ -4,7 +4,7 @@ import { topicsToForbid } from "../../broker/forbidden-topics.ts";
 import { api, type Call } from "../api.ts";
 import { longList } from "../request-lists.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
-import { clientOf, maySubscribe, newMemberId } from "../group-requests.ts";
+import { clientOf, newMemberId } from "../group-requests.ts";
 import { array, int16, int32, list, string, struct, uuid } from "../../schema/field.ts";
 
 const topicPartitions = { topicId: uuid(), partitions: list(int32(), longList) };
@@ -42,7 +42,11 @@ export const consumerGroupHeartbeat = api({
     // From version 1 on members choose their ids themselves.
     const isNew = memberId === "" && memberEpoch === 0 && call.version === 0;
     const { rebalanceTimeoutMs, subscribedTopicNames: topics, subscribedTopicRegex } = request;
-    if (!(await maySubscribe(call, topics)))
+    const allowed: string[] = [];
+    await call.budget.map(topics ?? [], (name) => {
+      if (call.may("describe", { type: "topic", name })) allowed.push(name);
+    });
+    if (allowed.length < (topics?.length ?? 0))
       return { errorCode: errorCodes.topicAuthorizationFailed };
     const { epoch, mode } = call.services.security;
     const answer = await call.services.groups.ask({
@@ -54,7 +58,7 @@ export const consumerGroupHeartbeat = api({
       instanceId,
       rackId,
       rebalanceTimeoutMs,
-      topics,
+      topics: topics && allowed,
       pattern: subscribedTopicRegex,
       assignor: request.serverAssignor,
       owned: request.topicPartitions,

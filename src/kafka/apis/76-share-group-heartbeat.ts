@@ -3,7 +3,7 @@
 import { array, int16, int32, list, string, struct, uuid } from "../../schema/field.ts";
 import { api } from "../api.ts";
 import { errorCodes, shareGroupErrorCode } from "../errors.ts";
-import { clientOf, maySubscribe } from "../group-requests.ts";
+import { clientOf } from "../group-requests.ts";
 
 export const shareGroupHeartbeat = api({
   key: 76,
@@ -30,11 +30,16 @@ export const shareGroupHeartbeat = api({
       { nullable: 0, default: null },
     ),
   },
-  handle: async ({ subscribedTopicNames: topics, ...who }, call) => {
+  handle: async ({ subscribedTopicNames: named, ...who }, call) => {
     if (!call.may("read", { type: "group", name: who.groupId }))
       return { errorCode: errorCodes.groupAuthorizationFailed };
-    if (!(await maySubscribe(call, topics)))
+    const allowed: string[] = [];
+    await call.budget.map(named ?? [], (name) => {
+      if (call.may("describe", { type: "topic", name })) allowed.push(name);
+    });
+    if (allowed.length < (named?.length ?? 0))
       return { errorCode: errorCodes.topicAuthorizationFailed };
+    const topics = named && allowed;
     const request = { kind: "shareHeartbeat", ...who, ...clientOf(call), topics } as const;
     const answer = await call.services.groups.ask(request);
     if (!answer.ok) return { errorCode: shareGroupErrorCode(answer), errorMessage: answer.detail };
