@@ -28,14 +28,21 @@ async function withHole(nodes: readonly number[]) {
     must(await cluster.until(cluster.append(1, "t", ["d"], { timeoutMs: 30_000 }), 60_000));
     return await cluster.until(cluster.read(1, "t"));
   };
-  return { ...whole, node, read };
+  // For up to 100 ms after its start a node may not answer yet, and a recovery is refused.
+  const startUntilAsked = async () => {
+    await cluster.until(node.start());
+    const end = cluster.world.monotonic() + 200;
+    while (!(await cluster.until(cluster.broker(1).cluster.recoveryPlan())).ok)
+      expect(cluster.world.monotonic()).toBeLessThan(end);
+  };
+  return { ...whole, node, read, startUntilAsked };
 }
 
 const all = ["a", "b", "c", "tail", "d"];
 
 test("a recovery just after the start of one of two voters loses no record", async () => {
-  const { cluster, node, read } = await withHole([5, 4]);
-  await cluster.until(node.start());
+  const { cluster, read, startUntilAsked } = await withHole([5, 4]);
+  await startUntilAsked();
   await recover(cluster).catch((error: unknown) => expect(String(error)).toContain("meanwhile"));
   expect(await read()).toEqual(all);
 });
@@ -79,8 +86,8 @@ test("and where the partition's is, also by two commands at once", async () => {
 });
 
 test("a replica that has stepped aside for its hole is recovered all the same", async () => {
-  const { cluster, node, logId, read } = await withHole([5, 4]);
-  await cluster.until(node.start());
+  const { cluster, node, logId, read, startUntilAsked } = await withHole([5, 4]);
+  await startUntilAsked();
   await cluster.eventually("its damage", () => node.host.replica(logId)?.damaged);
   await recover(cluster);
   expect(await read()).toEqual(all);
