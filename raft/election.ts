@@ -199,6 +199,7 @@ export function handleVote<P>(core: Core<P>, message: Message<P>): void {
     if (pre) response.context = core.termsToSkip;
     if (pre) tellCommitted(core, response);
     core.sendAsIs(response);
+    if (comesSecond(core, message)) core.tracker.recordVote(message.from, false);
     if (!pre) {
       core.electionElapsed = 0;
       core.vote = message.from;
@@ -211,6 +212,12 @@ export function handleVote<P>(core: Core<P>, message: Message<P>): void {
   if (core.role !== "leader") learnCommitted(core, message);
   tellCommitted(core, response);
   core.sendAsIs(response);
+}
+
+/** Two whose pre-votes cross would both become candidates, and split the votes; between far nodes that happens again and again.
+ *  So the one with the higher id does without the other's pre-vote, in this round alone. etcd has no such rule. */
+function comesSecond<P>(core: Core<P>, { type, from, context }: Message<P>): boolean {
+  return core.role === "preCandidate" && type === "MsgPreVote" && context === 0 && from < core.id;
 }
 
 /** A refusal travels with what is known to be committed, both ways (as in raft-rs). Without it a log can be stuck for

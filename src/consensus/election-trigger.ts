@@ -137,11 +137,12 @@ export class ElectionTrigger {
     return core.promotable() ? this.#pace(former) : null;
   }
 
-  /** A node is heard again: the replica's rank where it knows no leader and hears a quorum now; null: nothing follows. */
+  /** A node is heard again, or silent: the replica's rank where it knows no leader and hears a quorum; null: nothing follows.
+   *  One that waits keeps its rank, as it keeps its time: that was given by who is near the former leader. */
   nodeHeard(): number | null {
     const { node } = this.#parts.driver;
     if (node === null || !isAsking(node) || !node.core.promotable()) return null;
-    return this.#hearsQuorum(node) ? this.#pace() : null;
+    return this.#hearsQuorum(node) ? (this.#paced ?? this.#pace()) : null;
   }
 
   due(): void {

@@ -28,7 +28,7 @@ import { asksForVote } from "./pending-vote-requests.ts";
 const patienceMs = { first: 5_000, max: 60_000 } as const;
 /** A page from a slow disk over a slow line takes less. */
 const idleMsMax = 3_000;
-/** MsgPreVote.context: the sender wants the answer's commit index, and not to lead. The core gives it no meaning. */
+/** MsgPreVote.context: the sender wants the answer's commit index, and not to lead. The core takes it for no rival. */
 const inquiryContext = 2;
 
 export class StandIn {

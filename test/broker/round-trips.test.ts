@@ -49,6 +49,17 @@ test("the voter nearest to a lost leader takes over", async () => {
   expect(partitions.map((one) => cluster.leaderOf("t", one)?.nodeId)).toEqual([3, 3, 3, 3]);
 });
 
+test("the nearest voter takes over at the first try, also while writers wait at both", async () => {
+  const cluster = await spread([200, 80, 250]);
+  cluster.node(1).crash();
+  for (let ms = 0; ms < 1_000; ms += 50) {
+    for (const partition of partitions)
+      for (const nodeId of [2, 3]) void cluster.append(nodeId, "t", ["v"], { partition });
+    await cluster.world.run(50);
+  }
+  expect(partitions.map((one) => cluster.leaderOf("t", one)?.nodeId)).toEqual([3, 3, 3, 3]);
+});
+
 test("nodes that are 1.2 s apart keep their leaders and take writes", async () => {
   const cluster = await spread([1_200, 1_200, 1_200]);
   await cluster.world.run(15_000);

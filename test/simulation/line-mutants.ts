@@ -108,4 +108,18 @@ export const lineMutants: readonly Mutant[] = [
     replace: "{ before }",
     test: "test/broker/late-copies.test.ts",
   },
+  {
+    id: "a voter that waits for its turn is ranked anew",
+    file: "src/consensus/election-trigger.ts",
+    find: "(this.#paced ?? this.#pace())",
+    replace: "this.#pace()",
+    test: "test/broker/round-trips.test.ts",
+  },
+  {
+    id: "crossed pre-votes both count",
+    file: "raft/election.ts",
+    find: "context === 0 && from < core.id",
+    replace: "false",
+    test: "test/raft/golden.test.ts",
+  },
 ];
