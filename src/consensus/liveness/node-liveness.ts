@@ -177,9 +177,9 @@ export class NodeLiveness<R extends LivenessListener> extends NodeHeartbeats {
 
   #planCampaigns(): void {
     const waitMs = this.#pace.waitMs(this.#options.world.monotonic());
-    if (waitMs === null || this.#elections !== null || this.#stopped) return;
+    if (waitMs === null || this.#stopped) return;
+    this.#elections?.cancel();
     this.#elections = this.#options.world.setTimer(waitMs, () => {
-      this.#elections = null;
       for (const replica of this.#pace.due(this.#options.world.monotonic())) replica.campaignDue();
       this.#planCampaigns();
     });

@@ -125,6 +125,19 @@ describe("replicas whose leader's node is gone", () => {
     expect(at(3).replicas.get("t/0")!.count("gone")).toBe(0);
   });
 
+  test("do not wait for the turn of one whose leader was gone before", async () => {
+    const { world, network, at } = await cluster(2);
+    const [early, late] = at(2).replicas.values();
+    at(2).liveness.leaders.follow({ logId: "t/0", leader: 1, member: 2, term: 3 });
+    at(2).liveness.leaders.follow({ logId: "t/1", leader: 3, member: 2, term: 3 });
+    early.rank = 2;
+    network.kill(1);
+    await world.run(10);
+    network.kill(3);
+    await world.run(campaignSpreadMs);
+    expect([early.count("campaign"), late.count("campaign")]).toEqual([0, 1]);
+  });
+
   test("campaign after those of a lower rank", async () => {
     const { world, network, at } = await cluster(2);
     const [first, second] = at(2).replicas.values();
