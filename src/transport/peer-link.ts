@@ -1,7 +1,7 @@
 // Everything that this node keeps to reach one peer: three connections, so that nothing large stands before a
 // heartbeat.
 //
-//   control            heartbeats, votes
+//   control            heartbeats, votes, answers to appends
 //   append, call       appends and questions: two streams of one connection
 //   bulk               catching up
 //

@@ -1,8 +1,8 @@
 // How this node exchanges packets with the other nodes of its cluster: what the consensus host and the calls (calls.ts)
 // see of the network.
 //
-//   control  heartbeats, votes: never behind anything large          one connection
-//   append   appends and their answers, calls                   one connection
+//   control  heartbeats, votes, answers to appends: all small   one connection
+//   append   appends, calls                                     one connection
 //   bulk     catching up, snapshots                             a connection of its own
 //
 // Promise: packets of one lane and flow to one node arrive in the order of send(), each once or not at all; what a broken

@@ -182,3 +182,23 @@ test("a node that was elected while its large packets are lost gives way when th
   await cluster.node(2).start();
   await cluster.say(await successor(cluster), [large]);
 });
+
+test("a leader behind a slow line commits while its followers' appends to it wait", async () => {
+  const cluster = await rested();
+  for (const from of [2, 3]) {
+    const name = `led-by-${from}`;
+    cluster.group(name);
+    const { replica } = cluster.on(from, name);
+    await cluster.until(replica.lead());
+    await cluster.world.run(1_000);
+  }
+  for (const from of [2, 3]) {
+    holdLarge(cluster, { from, to: 1, delayMs: 3_000 });
+    const { replica } = cluster.on(from, `led-by-${from}`);
+    replica.propose(command(replica, large), replica.role.term);
+  }
+  await cluster.world.run(100);
+  const began = cluster.world.monotonic();
+  await cluster.say(cluster.node(1), ["a"]);
+  expect(cluster.world.monotonic() - began).toBeLessThan(500);
+});

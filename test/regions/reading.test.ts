@@ -111,7 +111,8 @@ test.each([
   async (region, node) => {
     const { ask, begin, write, world, cluster } = await openDoors();
     await write(3);
-    await world.run(500);
+    // By the phase of the heartbeats: if the leader's region falls silent before the third, the first write hears node_unreachable.
+    await world.run(575);
     cluster.network.cutOff(region);
     const body = { records: [{ value: "y" }] };
     const attempts = () =>

@@ -26,7 +26,8 @@ test("the metadata goes on when a region burns just before a long cut of another
   using site = new Site(1);
   const { node, within, state, regionsOf } = nine(site);
   site.network.cutOff("eu");
-  site.run(35_000);
+  // An election, 30 s of silence, and the reconciler's next look within 5 s.
+  site.run(37_000);
   expect(regionsOf(state().controllerVoters)).toEqual(["ap", "ap", "eu", "us", "us"]);
   for (const machine of within("ap")) machine.kill();
   site.network.heal();

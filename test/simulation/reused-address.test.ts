@@ -88,6 +88,8 @@ test.each([undefined, 3])(
       hasEnded = !joint && members.filter(({ voter }) => voter).length === 3;
     }
     machine.kill();
+    // Until the others have heard its connections end.
+    site.run(5);
     expect(node(1).broker!.controller.state.unsettled).toBe(1);
     expect(startEmpty(site, machine, { replaces })).toBeUndefined();
     check();

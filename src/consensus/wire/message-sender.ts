@@ -1,13 +1,13 @@
 // Where the messages of this node's replicas leave: which lane each takes, and what becomes of one that cannot leave.
 //
-//   control  elections, heartbeats, reads, transfers     never behind anything large
-//   append   appends and every acknowledgement
+//   control  elections, heartbeats, reads, transfers, answers to appends     never behind anything large
+//   append   appends
 //   bulk     snapshots, and appends to a follower that is being caught up, so that they do not hold up live ones
 //
 // Promise: messages of one replica to one follower keep their order within a lane; what did not leave is told at once
 // (false), so that the leader probes instead of waiting. Left to others: lanes themselves (transport).
 
-import type { Message, MessageType } from "../../../raft/types.ts";
+import type { Message } from "../../../raft/types.ts";
 import { lengthOf } from "../../bytes/join.ts";
 import type { Lane, OutPacket } from "../../transport/transport.ts";
 import type { CatchUp } from "../catch-up.ts";
@@ -16,8 +16,6 @@ import { encodeMessage } from "./message-codec.ts";
 import type { PacketWay } from "./packet-kinds.ts";
 import type { Payload } from "../payload.ts";
 import { encodeInitialConfiguration, type InitialConfiguration } from "./initial-configuration.ts";
-
-const appendLane: ReadonlySet<MessageType> = new Set(["MsgApp", "MsgAppResp"]);
 
 export class MessageSender {
   readonly #transport: PacketWay | null;
@@ -90,7 +88,9 @@ export class MessageSender {
   }
 }
 
+/** An answer behind this node's own appends would wait until a slow line has carried them all, and its leader would commit nothing
+ *  meanwhile. All answers take the same lane: accusation.ts counts on their order. */
 function laneOf({ type }: Message<Payload>, catchingUp: boolean): Lane {
-  if (!appendLane.has(type)) return "control";
-  return type === "MsgApp" && catchingUp ? "bulk" : "append";
+  if (type !== "MsgApp") return "control";
+  return catchingUp ? "bulk" : "append";
 }
