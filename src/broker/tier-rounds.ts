@@ -147,23 +147,25 @@ export class TierRounds {
     const tiering =
       known?.isCurrent === true ? known : new PartitionTiering(this.#parts, partition);
     this.#tierings.set(partition, tiering);
+    if (tiering.overdue !== null) throw tiering.overdue;
     const steps = isTiered(topic.settings)
       ? [
-          () => this.#expire(topic, partition, tiering),
+          () => this.#expire(topic, tiering),
           () => this.#upload(topic, tiering),
           () => this.#evict(topic, tiering),
         ]
       : [() => this.#clear(topic, partition, tiering)];
     const retentionMs = () => this.#agreedRetentionMs(topic);
     const sweep = () => tiering.sweep(() => this.#catchUp(), retentionMs);
-    for (const step of steps) if (tiering.isCurrent) await this.#attempt(step, tiering);
-    if (!tiering.isCurrent || this.#sweeping.has(logId)) return;
+    const mayGoOn = () => tiering.isCurrent && tiering.overdue === null;
+    for (const step of steps) if (mayGoOn()) await this.#attempt(step, tiering);
+    if (!mayGoOn() || this.#sweeping.has(logId)) return;
     this.#sweeping.add(logId);
     void this.#attempt(sweep, tiering).finally(() => this.#sweeping.delete(logId));
   }
 
   /** This node's metadata may be from before retention was made longer. */
-  async #expire(topic: Topic, partition: Partition, tiering: PartitionTiering): Promise<void> {
+  async #expire(topic: Topic, tiering: PartitionTiering): Promise<void> {
     const expiredEnd = (): number | null => {
       const keep = keepOf(topic.settings, this.#parts.host.clock);
       return keep && tiering.expiredEnd(keep);
@@ -173,7 +175,7 @@ export class TierRounds {
     await this.#parts.defaults.compare();
     if (!this.#parts.defaults.allows("retention", topic)) return void (this.#failures += 1);
     const end = expiredEnd();
-    if (end !== null && tiering.isCurrent) granted(await partition.deleteRecords(end));
+    if (end !== null) await tiering.expire(end);
   }
 
   /** Infinity: nothing may expire by it now. */

@@ -11,7 +11,7 @@
 // byte for byte. Every step rejects with a Fault. Left to others: when (broker/tier-rounds.ts).
 
 import { joinBytes } from "../bytes/join.ts";
-import { Fault, faultOf, granted, isDamaged } from "../errors.ts";
+import { Fault, faultOf, granted, isDamaged, type Done } from "../errors.ts";
 import { entryAt } from "../journal/entry-at.ts";
 import type { Journal, LogStart } from "../journal/journal.ts";
 import type { Levels } from "../levels.ts";
@@ -28,7 +28,7 @@ import {
   splitBatches,
 } from "../records/batch-layout.ts";
 import { isHole } from "../records/loss-batch.ts";
-import type { World } from "../world.ts";
+import { within, type World } from "../world.ts";
 import type { Buckets, SweptObject } from "./buckets.ts";
 import {
   isLost,
@@ -42,6 +42,8 @@ import { contentOf, decodeIndex, type ObjectOrigin } from "./object-format.ts";
 const sweepMs = 6 * 3_600_000;
 /** In one step: the node's next round waits for it, and one failed read undoes it. */
 const evictedObjectsMax = 8;
+/** The node's round waits for a commit too, and a leader whose followers' disks are full or hang keeps its term. */
+const commitMsMax = 10_000;
 
 export interface TieringParts {
   readonly world: World;
@@ -68,6 +70,7 @@ export class PartitionTiering {
   #sweptAt = -Infinity;
   /** The stable end at which there was nothing to upload: each further try would commit an "open". */
   #idleEnd = 0;
+  #overdue: Fault | null = null;
 
   /** The partition's replica is ready. */
   constructor(parts: TieringParts, partition: Partition) {
@@ -85,6 +88,11 @@ export class PartitionTiering {
   get isCurrent(): boolean {
     const { ready, role } = this.#partition.replica;
     return ready && role.term === this.#term;
+  }
+
+  /** Why no step or sweep may begin: a change that a step has stopped waiting for may still be committed. Null: none may. */
+  get overdue(): Fault | null {
+    return this.#overdue;
   }
 
   /** No other replica can mend the disk's damage, and an eviction would leave a placeholder for it. */
@@ -105,6 +113,11 @@ export class PartitionTiering {
       end = object.nextOffset;
     }
     return end;
+  }
+
+  /** Deletes the records before an expiredEnd(). */
+  expire(end: number): Promise<void> {
+    return this.#change(() => this.#partition.deleteRecords(end));
   }
 
   /** Uploads one object, if `waiting` does not cover all that the tier lacks. Returns whether it was full, so that more may wait. */
@@ -177,11 +190,10 @@ export class PartitionTiering {
     const start = (await this.#firstStartAmong(leaving.slice(evictedObjectsMax))) ?? point;
     for (const object of leaving)
       if (object.firstOffset < start.offset) await buckets.verify(logId, object);
-    this.#checkTerm();
     const keptFrom = this.#partition.bounds().logStartOffset;
     const mark = this.#marks && { keptFrom };
     const passesDamage = start.offset > this.#nextOffset;
-    granted(await replica.advanceLogStart({ ...start, ...mark }));
+    await this.#change(() => replica.advanceLogStart({ ...start, ...mark }));
     if (passesDamage) await this.#noteLoss();
     return start !== point;
   }
@@ -412,9 +424,20 @@ export class PartitionTiering {
     return { ...upload, term: this.#term };
   }
 
-  async #commit(change: ManifestChange): Promise<void> {
+  #commit(change: ManifestChange): Promise<void> {
+    return this.#change(() => this.#partition.changeManifest(change));
+  }
+
+  /** Every write to the partition's log. */
+  async #change(propose: () => Promise<Done>): Promise<void> {
     this.#checkTerm();
-    granted(await this.#partition.changeManifest(change));
+    const proposed = propose();
+    const done = await within(this.#parts.world, commitMsMax, proposed);
+    if (done !== undefined) return void granted(done);
+    const detail = `Cannot tier ${this.logId}: it has not committed a change in ${commitMsMax} ms. The disk of a replica may be full, or hang`;
+    this.#overdue = new Fault("request_timed_out", detail);
+    void proposed.finally(() => (this.#overdue = null));
+    throw this.#overdue;
   }
 
   /** A sole voter replays over an entry that it has lost. Without marks, the eviction or the object behind that would read as a

@@ -241,6 +241,13 @@ export const tierMutants: readonly Mutant[] = [
     test: recovered,
   },
   {
+    id: "tier: a sweep takes an object whose entry is overdue",
+    file: "src/broker/tier-rounds.ts",
+    find: " && tiering.overdue === null",
+    replace: "",
+    test: "test/tier/stuck-commits.test.ts",
+  },
+  {
     id: "tier: uploads wait for a sweep",
     file: "src/broker/tier-rounds.ts",
     find: "void this.#attempt(sweep, tiering)",
