@@ -128,7 +128,9 @@ export class Buckets {
       const read = () => store.get(key, { position: 0, bytes: indexBytesMax }, signal);
       const [index, again] = await Promise.all([read(), read()]);
       if (Buffer.compare(index, again) !== 0) throw new Error("it reads as other bytes each time");
-      return objectOf(at, index);
+      const object = objectOf(at, index);
+      if (object.nextOffset > at.firstOffset) return object;
+      throw new Error(`it ends at offset ${object.nextOffset}`);
     });
   }
 

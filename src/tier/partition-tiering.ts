@@ -255,9 +255,9 @@ export class PartitionTiering {
     if (found !== null && found.nextOffset <= this.#partition.bounds().logStartOffset) return true;
     if (this.#objects.some(({ indexSum }) => indexSum === found?.indexSum)) return true;
     const batches = await buckets.download(this.logId, object);
-    // The log may have the part that came, and lack the rest.
-    if (found !== null && batches.length < found.bytes) return false;
-    return await this.#logHas(batches);
+    // The log may have the part that came, and lack the rest. Without an index, only a cut between two batches does not show.
+    const isCut = found === null ? !endsInBatch(batches) : batches.length < found.bytes;
+    return !isCut && (await this.#logHas(batches));
   }
 
   /** The log start may pass a recovery's jump at once, and with it the offsets of lost records of any age. What cannot be read counts as young. */
@@ -452,6 +452,8 @@ export class PartitionTiering {
     if (!this.isCurrent) throw new Fault("not_leader_or_follower", `Term ${this.#term} has ended`);
   }
 }
+
+const endsInBatch = (bytes: Uint8Array): boolean => [...eachBatch(bytes)].at(-1)?.ok === true;
 
 /** Without the holes at their end, if those make a jump. */
 function beforeLastJump(pages: readonly Uint8Array[]): readonly Uint8Array[] {

@@ -252,3 +252,12 @@ test.each([
   await remains.name("a 8-12 2.3");
   expect(await remains.find()).toMatchObject({ taken: "", missing });
 });
+
+test("an index that ends where its object begins is refused: the run of objects would be a ring", async () => {
+  const remains = new Remains();
+  const { name } = await remains.upload("a 1-3 1.1");
+  const key = `c/${logId}/${name}.index`;
+  const index = Buffer.from(remains.bucket.objects.get(key)!).toString();
+  remains.bucket.objects.set(key, Buffer.from(index.replace('"nextOffset":3', '"nextOffset":1')));
+  expect(await remains.find().catch(String)).toContain(`${key}: it ends at offset 1`);
+});

@@ -253,6 +253,19 @@ test("an object is not judged by the part of it that a store gives", () => {
   expect(site.eu.objects.has(key)).toBe(true);
 });
 
+test.each([0, 100])("nor where the store cuts its index too, at %d bytes", (bytesMax) => {
+  using site = uploaded();
+  site.eu.mode = "down";
+  for (const [key, bytes] of site.eu.objects) site.eu.objects.set(key, bytes.subarray(0, bytesMax));
+  loseLastChange(site);
+  site.alter({ "remote.log.copy.disable": "true" });
+  site.eu.mode = "healthy";
+  site.restartAll();
+  site.run(5_000);
+  expect(site.keys).toBe(2);
+  expect(site.faults.join()).toContain("may hold the last copy");
+});
+
 test.each([
   ["a replay", 1],
   ["a new replica", 2],
