@@ -98,8 +98,7 @@ async function differsFromOthers(run: Objects, evidence: Evidence): Promise<bool
     if (own === undefined || own.indexSum === other.indexSum) continue;
     if (!listed.has(own) || !listed.has(other)) return true;
     const [short, long] = own.nextOffset < other.nextOffset ? [own, other] : [other, own];
-    const blocks = decodeIndex(await buckets.index(log.logId, short));
-    const last = lastBatchIn(await buckets.block(log.logId, short, blocks.at(-1)!), Infinity)!;
+    const last = lastBatchIn(await buckets.lastBlock(log.logId, short), Infinity)!;
     if (!(await holds(long, last, evidence))) return true;
   }
   return false;

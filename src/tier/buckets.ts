@@ -153,9 +153,9 @@ export class Buckets {
     return this.#read(object, `${this.#prefixOf(logId)}${object.name}.log`, block);
   }
 
-  /** Rejects unless both of its keys can still be read. Cost: the index and the last block. */
-  async verify(logId: string, object: TierObject): Promise<void> {
-    await this.block(logId, object, decodeIndex(await this.index(logId, object)).at(-1)!);
+  /** By its index, so it rejects unless both of its keys can still be read. */
+  async lastBlock(logId: string, object: TierObject): Promise<Uint8Array> {
+    return await this.block(logId, object, decodeIndex(await this.index(logId, object)).at(-1)!);
   }
 
   /** Deletes the objects of a log, or of a topic by its id, that `isDead` names. A bucket that fails does not hold up the others.

@@ -189,7 +189,7 @@ export class PartitionTiering {
     );
     const start = (await this.#firstStartAmong(leaving.slice(evictedObjectsMax))) ?? point;
     for (const object of leaving)
-      if (object.firstOffset < start.offset) await buckets.verify(logId, object);
+      if (object.firstOffset < start.offset) await buckets.lastBlock(logId, object);
     const keptFrom = this.#partition.bounds().logStartOffset;
     const mark = this.#marks && { keptFrom };
     const passesDamage = start.offset > this.#nextOffset;

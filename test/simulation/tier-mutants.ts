@@ -131,7 +131,7 @@ export const tierMutants: readonly Mutant[] = [
   {
     id: "tier: the disk is freed for a vanished object",
     file: "src/tier/partition-tiering.ts",
-    find: "await buckets.verify(logId, object);",
+    find: "await buckets.lastBlock(logId, object);",
     replace: ";",
     test,
   },
