@@ -47,7 +47,9 @@ export const maintenanceShapes = {
   Maintenance: answer({
     nodeId: nodeIdSchema,
     mode,
-    pending: count("Leaderships and replicas that are still to leave the node"),
+    pending: count(
+      "Leaderships and replicas that are still to leave the node. 0 only when the new leaders have had two seconds to find out who is behind",
+    ),
     replicas: count("On the node, with those that are leaving"),
     neededBy: count(
       "Partitions, and the controller as one more, that have no reachable majority without the node, or fewer replicas than min.insync.replicas. Replicas that are behind do not count",

@@ -464,7 +464,9 @@ function moversOf(
     tripMs: (from, to) => host.tripBetween(from, to),
   });
   plannerView.planner = planner;
-  return [rise, reads, quarantine, planner, new Reconciler(reconciled), new WriterFollowing(needs)];
+  const reconciler = new Reconciler(reconciled);
+  rebalancer.reports.leaderships = reconciler.leaderships;
+  return [rise, reads, quarantine, planner, reconciler, new WriterFollowing(needs)];
 }
 
 /** Partition logs with damaged rows on this disk: replaced from the others. */

@@ -4,7 +4,6 @@ import type { MaintenanceStatus, Obstacle } from "../cluster/membership.ts";
 import type { Maintenance } from "../cluster/commands.ts";
 import type { RebalancePlan } from "../cluster/rebalancer.ts";
 import { regionOf } from "../cluster/regions.ts";
-import { limits } from "../limits.ts";
 import { isObject } from "../parsed-json.ts";
 import { Client, type Ask } from "./client.ts";
 import { nodeIdOf, partitionName, type ClusterAnswer } from "./cluster-answers.ts";
@@ -23,12 +22,10 @@ export async function clusterDrain(call: Invocation): Promise<number> {
   const [name] = positionals;
   const nodeIds = await nodesNamed(new Client(options), name);
   let nodes = await askNodes(call, nodeIds, options.forRestart ? "restart" : "drain");
-  for (let before = -1, looksLeft = 0; ; nodes = await askNodes(call, nodeIds)) {
+  for (let before = -1; ; nodes = await askNodes(call, nodeIds)) {
     const pending = pendingOf(nodes);
-    // New leaders take a moment to find out who is behind.
-    looksLeft = pending > 0 ? 1 + limits.newLeaderDoubtMs / lookMs : looksLeft - 1;
     // It gives up only at a second look: a node that has just started counts as silent for a moment.
-    if (looksLeft <= 0 && (before === 0 || nodes.flatMap(faultsOf).length === 0)) break;
+    if (pending === 0 && (before === 0 || nodes.flatMap(faultsOf).length === 0)) break;
     if (pending > 0 && pending !== before)
       terminal.say(`Leaderships and replicas to move: ${pending} ...`);
     before = pending;

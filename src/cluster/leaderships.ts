@@ -8,6 +8,7 @@
 
 import type { MemberProgress, Replica, ReplicaHost } from "../consensus/replica.ts";
 import type { Done } from "../errors.ts";
+import { limits } from "../limits.ts";
 import type { World } from "../world.ts";
 import { moveOf, partitionOf, placeOf, type LogPlace } from "./initial-members.ts";
 import type { ClusterState } from "./cluster-state.ts";
@@ -87,6 +88,8 @@ export class Leaderships {
   readonly #rests = new WeakMap<Replica, Rest>();
   readonly #connectivity = new Connectivity(steadyMs);
   #moving = false;
+  /** When the last hand-over for maintenance ended, monotonic ms. */
+  #gaveAt = -Infinity;
   #closed = false;
   moved = 0;
 
@@ -96,6 +99,11 @@ export class Leaderships {
 
   close(): void {
     this.#closed = true;
+  }
+
+  /** Until the new leaders have found out who is behind: so long they tell every replica as in sync. */
+  get isHandingOver(): boolean {
+    return this.#moving || this.#parts.world.monotonic() < this.#gaveAt + limits.newLeaderDoubtMs;
   }
 
   /** Cost: a few look-ups a log that is led here. */
@@ -130,7 +138,7 @@ export class Leaderships {
 
   /** Within the region where it can, and to each node in turn. Assignments stay, so the leaderships come back afterwards. */
   async #giveAllAway(): Promise<void> {
-    const { controller, host, nodeId } = this.#parts;
+    const { world, controller, host, nodeId } = this.#parts;
     const given = new Map<number, number>();
     this.#moving = true;
     for (const replica of Array.from(host.led())) {
@@ -143,6 +151,7 @@ export class Leaderships {
       );
       given.set(to, (given.get(to) ?? 0) + 1);
       if ((await replica.transferLeadership(to)).ok) this.moved += 1;
+      this.#gaveAt = world.monotonic();
     }
     this.#moving = false;
   }

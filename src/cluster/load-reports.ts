@@ -30,7 +30,7 @@ export interface LoadReport {
   readonly load: number;
   /** Of its process, for whatever purpose; 100 is one core. Left out: not measured yet, or by an older program. */
   readonly cpuPercent?: number;
-  /** Logs that it leads and that another node could lead. */
+  /** Logs that it leads and that another node could lead; 1 at least while it is handing over. */
   readonly transferable: number;
   /** By load: 100 at most. */
   readonly busiest: Ranking;
@@ -55,6 +55,8 @@ interface Sample {
 }
 
 export class LoadReports {
+  /** Set once the reconciler is there. */
+  leaderships = { isHandingOver: false };
   readonly #parts: LoadReportsParts;
   readonly #call: JsonCall<LoadReport>;
   /** By log id, of the partitions led here. */
@@ -91,6 +93,7 @@ export class LoadReports {
     const loads = [...this.#samples].map(
       ([logId, { load }]) => [logId, Math.round(load ?? 0)] as const,
     );
+    const led = [...host.led()].filter((one) => deputiesOf(one, controller.state).length > 0);
     const space = journal.metrics();
     const percent = this.#cpu?.percent;
     return {
@@ -99,8 +102,7 @@ export class LoadReports {
       bytes: sumOf(sizes),
       capacityBytes: Math.min(space["used_bytes"] + space["free_bytes"], Number.MAX_SAFE_INTEGER),
       load: sumOf(loads),
-      transferable: [...host.led()].filter((one) => deputiesOf(one, controller.state).length > 0)
-        .length,
+      transferable: Math.max(led.length, this.leaderships.isHandingOver ? 1 : 0),
       busiest: topOf(loads, listedMax),
       largest: topOf(sizes, Math.max(listedMax, sizes.length / 10)),
     };

@@ -63,7 +63,7 @@ export interface Removing {
 export interface MaintenanceStatus {
   readonly nodeId: number;
   readonly mode: Maintenance;
-  /** Leaderships and replicas that are still to leave it. */
+  /** Leaderships and replicas that are still to leave it; 0 only when the new leaders can tell who is behind. */
   readonly pending: number;
   /** On it, with those that are leaving. */
   readonly replicas: number;

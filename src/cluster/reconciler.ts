@@ -104,7 +104,7 @@ interface Moving {
 
 export class Reconciler {
   readonly #parts: ReconcilerParts;
-  readonly #leaderships: Leaderships;
+  readonly leaderships: Leaderships;
   readonly #scrub: LeaderScrub;
   /** Logs to look at. */
   readonly #waiting = new Set<string>();
@@ -138,7 +138,7 @@ export class Reconciler {
   constructor(parts: ReconcilerParts) {
     this.#parts = parts;
     this.#startedAt = parts.world.monotonic();
-    this.#leaderships = new Leaderships(parts);
+    this.leaderships = new Leaderships(parts);
     this.#scrub = new LeaderScrub(parts);
     const { controller } = parts;
     this.#ends.push(
@@ -167,7 +167,7 @@ export class Reconciler {
       reconciler_changes_total: changes,
       reconciler_changes_refused_total: changesRefused,
       reconciler_replicas_removed_total: replicasRemoved,
-      reconciler_leaderships_moved_total: this.#leaderships.moved,
+      reconciler_leaderships_moved_total: this.leaderships.moved,
     };
   }
 
@@ -207,7 +207,7 @@ export class Reconciler {
     this.#closed = true;
     this.#tick?.cancel();
     this.#search?.cancel();
-    this.#leaderships.close();
+    this.leaderships.close();
     for (const end of this.#ends.splice(0)) end();
   }
 
@@ -542,7 +542,7 @@ export class Reconciler {
       if (this.#isGone(logId)) this.#look(logId);
       else this.#blocked.delete(logId);
     if (controller.leads) this.#look(controllerLogId);
-    this.#leaderships.tick();
+    this.leaderships.tick();
     const pauseMs = moving || this.#blocked.size > 0 ? tickMs.moving : tickMs.atRest;
     this.#tick = world.setTimer(pauseMs, () => this.#onTick());
   }

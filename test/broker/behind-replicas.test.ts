@@ -101,3 +101,14 @@ test("a drain does not count on a replica of the metadata that is behind", async
   });
   expect(await cluster.until(verbs.maintenance(3))).toMatchObject({ neededBy: 0 });
 });
+
+test("no caller hears that a drained leader is not needed before its heirs know who is behind", async () => {
+  const { cluster } = await behindFor(40_000);
+  const verbs = cluster.broker(2).cluster;
+  let status = granted(await cluster.until(verbs.setMaintenance(1, "restart")));
+  for (let looks = 0; status.pending > 0 && looks < 200; looks += 1) {
+    await cluster.world.run(50);
+    status = granted(await cluster.until(verbs.maintenance(1)));
+  }
+  expect(status).toMatchObject({ pending: 0, neededBy: 1 });
+});
