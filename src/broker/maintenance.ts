@@ -90,16 +90,13 @@ async function statusOf(parts: BrokerParts, nodeId: number): Promise<Maintenance
     if (silent.has(nodeId) && told.length === 1 && !without.has(told[0])) return [];
     const quorums = [...likely, told];
     const inSyncMin = (topic && topics.byName(topic.name)?.settings.minInsyncReplicas) ?? 1;
-    const whyWithout = (nodeIds: ReadonlySet<number>) =>
-      quorums
-        .filter((voters) => voters.includes(nodeId))
-        .map((voters) => whyNeeded(voters, nodeIds, inSyncMin))
-        .find((why) => why !== null);
     // Writes would wait until they have caught up. Beside a silent node they do so already.
-    const counts = !silent.has(nodeId) && whyWithout(without) === undefined;
-    const lagging = counts ? idsOf(voting.filter(({ inSync }) => !inSync)) : [];
+    const lagging = silent.has(nodeId) ? [] : idsOf(voting.filter(({ inSync }) => !inSync));
     const behind = new Set(lagging).difference(without);
-    const detail = whyWithout(without.union(behind));
+    const detail = quorums
+      .filter((voters) => voters.includes(nodeId))
+      .map((voters) => whyNeeded(voters, without.union(behind), inSyncMin))
+      .find((why) => why !== null);
     if (detail === undefined) return [];
     const causes = unable
       .filter((id) => quorums.some((voters) => voters.includes(id)))
