@@ -1,4 +1,4 @@
-// What a connector calls its group and its fences. The coordinators know them by these names, and keep them longer.
+// What a connector calls its group, its fences and its topic of offsets. The node knows them by these names, and keep them longer.
 
 /** The group that hears a sink's positions. It never has members. */
 export const groupOf = (sink: string): string => `connect-${sink}`;
@@ -7,3 +7,7 @@ export const isSinkGroup = (groupId: string): boolean => groupId.startsWith(grou
 
 /** Of a transactional id, as fenceIdOf() in jobs/fence.ts makes it. */
 export const isConnectorFence = (id: string): boolean => id.startsWith("connector-");
+
+export const offsetsTopicPrefix = "__connect_offsets.";
+
+export const isConnectorOffsets = (topic: string): boolean => topic.startsWith(offsetsTopicPrefix);

@@ -12,6 +12,7 @@ import {
 } from "../cluster/topic-names.ts";
 import type { ConfigValues } from "../cluster/topic-settings.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
+import { isConnectorOffsets } from "../connector-names.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { schemasTopic, writerConfig } from "../registry/topic.ts";
 
@@ -53,8 +54,6 @@ export const shapeOf = (internalTopic: string): Shape => shapes[internalTopic] ?
 /** Of a topic that a write makes. With the defaults, a connector's offsets would expire. */
 export const shapeForWrite = (topic: string): Partial<Shape> =>
   isConnectorOffsets(topic) ? table() : {};
-
-const isConnectorOffsets = (topic: string): boolean => topic.startsWith("__connect_offsets.");
 
 /** Of a topic that names no factor; null: min(3, machines). `usual` is default.replication.factor, which does not thin out what
  *  other topics depend on: with one disk all schemas would go, and their ids be given out again. */

@@ -1,6 +1,7 @@
 // A connector as a job: what is stored of it, the settings that every connector has, and what the door asks its Workers.
 
 import { murmur2 } from "../bytes/murmur2.ts";
+import { offsetsTopicPrefix } from "../connector-names.ts";
 import {
   bool,
   faultOf,
@@ -34,7 +35,7 @@ export const tasksMax = 256;
 export function offsetsTopicOf(name: string): string {
   const legal = name.replaceAll(/[^\w-]/g, "_");
   const hash = (murmur2(new TextEncoder().encode(name)) >>> 0).toString(16);
-  return `__connect_offsets.${legal}${legal === name ? "" : `.${hash}`}`;
+  return `${offsetsTopicPrefix}${legal}${legal === name ? "" : `.${hash}`}`;
 }
 
 const converter = (of: string) => text({ doc: `How ${of} are written in the log.` });
