@@ -10,7 +10,7 @@ import type { Assignment, ByMirror, Command, NewCopy } from "../cluster/commands
 import type { Controller } from "../cluster/controller.ts";
 import { submitMsMax } from "../cluster/controller-route.ts";
 import { chosenFactor, defaultFactorMax, hasMajority, idsOf, Layout } from "../cluster/layout.ts";
-import { partitionsFault, rulesFault, rulesRefusal } from "../cluster/placement-faults.ts";
+import { rulesFault, rulesRefusal } from "../cluster/placement-faults.ts";
 import { place } from "../cluster/placement.ts";
 import { ProposedLoads } from "../cluster/proposed-loads.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
@@ -21,6 +21,7 @@ import {
   checkCompactionLags,
   checkConfigNames,
   checkTopicConfigs,
+  partitionsFault,
   settingsOf,
   type ConfigValues,
 } from "../cluster/topic-settings.ts";

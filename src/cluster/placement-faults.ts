@@ -1,7 +1,6 @@
 // What the cluster cannot do of the placement that is wanted, in words: to refuse a wish, and to report what is not kept.
 
 import { refuse, type Refusal } from "../errors.ts";
-import { limits } from "../limits.ts";
 import type { ClusterState, NodeState, TopicState } from "./cluster-state.ts";
 import { chosenFactor, countIn, defaultFactorMax, idsOf, Layout } from "./layout.ts";
 import { isEvacuated } from "./node-registry.ts";
@@ -130,11 +129,4 @@ function sharedKernels(nodes: Iterable<NodeState>): readonly string[] {
       ([, some]) =>
         `Nodes ${idsOf(some).join(", ")} run on one host and count as different machines: give them the same --machine`,
     );
-}
-
-export function partitionsFault(name: string, partitions: number): Refusal | null {
-  const max = limits.partitionsPerTopicMax;
-  if (Number.isInteger(partitions) && partitions >= 1 && partitions <= max) return null;
-  const detail = `Cannot give topic ${name} partitions: the count must be 1 to ${max}, got ${partitions}`;
-  return refuse("invalid_partitions", detail, { members: { partitionsPerTopicMax: max } });
 }

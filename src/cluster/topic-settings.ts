@@ -1,10 +1,11 @@
-// What a topic's configs come to: overrides checked against the table, defaults filled in, values typed.
+// What a topic's configs come to: overrides checked against the table, defaults filled in, values typed. And its count of partitions.
 //
 // Promise: a set of overrides that passed checkTopicConfigs() always yields settings; the same overrides always yield
 // the same ones. Pure. Left to others: the rows themselves (topic-configs.ts), storing overrides (cluster-state.ts).
 
 import { assert, unreachable } from "../assert.ts";
 import { refuse, type Refusal } from "../errors.ts";
+import { limits } from "../limits.ts";
 import type { Codec } from "../records/batch-layout.ts";
 import { parseValue } from "./config-values.ts";
 import { nearestName } from "./nearest-name.ts";
@@ -222,4 +223,11 @@ function unknownName(name: string): string {
 
 function invalid(target: string, what: string): Refusal {
   return refuse("invalid_config", `Cannot set configs of ${target}: ${what}`);
+}
+
+export function partitionsFault(name: string, partitions: number): Refusal | null {
+  const max = limits.partitionsPerTopicMax;
+  if (Number.isInteger(partitions) && partitions >= 1 && partitions <= max) return null;
+  const detail = `Cannot give topic ${name} partitions: the count must be 1 to ${max}, got ${partitions}`;
+  return refuse("invalid_partitions", detail, { members: { partitionsPerTopicMax: max } });
 }
