@@ -334,8 +334,7 @@ async function build(needs: BuildNeeds): Promise<{
   const readModel = openReadModel(options.readModelPath, world, controller);
   listen((change) => readModel?.changed(change));
 
-  const reachable = (other: number): boolean =>
-    other === nodeId || (access !== null && access.reachable(other));
+  const reachable = (other: number): boolean => logs.reaches(other);
   const lagMsMax = settings.replicaLagMsMax;
   const cluster = new ClusterView({ ...needs, topics, reachable, lagMsMax });
   const stats = new Stats({ ...needs, topics, reachable });
