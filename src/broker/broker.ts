@@ -360,12 +360,12 @@ export interface TopicVerbs {
 
   describe(name: string): TopicDescription | Refusal;
   /** In order of partition. The value itself when this node leads all of them, else the leaders are asked (bounded;
-   *  what a leader does not tell comes from this node's own knowledge). `onNode`, this node's id: only those with a
-   *  replica here, and `bytes` are that replica's. */
+   *  what a leader does not tell comes from this node's own knowledge). */
   describePartitions(
     name: string,
-    onNode?: number,
   ): readonly PartitionDescription[] | Refusal | Promise<readonly PartitionDescription[] | Refusal>;
+  /** Of this node's own replicas; nobody is asked. None of an unknown topic. */
+  sizesHere(name: string): readonly Pick<PartitionDescription, "partition" | "bytes">[];
   /** Who leads each partition, by this node's own knowledge: nobody is waited for. Wakes only idle logs that lack a node.
    *  `connection`: of the client that is told; its first answer about a topic that was made anew has no epochs. */
   leaders(name: string, connection?: object): readonly PartitionLeadership[] | Refusal;

@@ -191,17 +191,17 @@ export class Topic {
   }
 
   /** The value itself when every partition is led here. */
-  describePartitions(
-    onNode?: number,
-  ): readonly PartitionDescription[] | Promise<readonly PartitionDescription[]> {
-    const isWanted = (_: unknown, partition: number): boolean =>
-      onNode === undefined || idsOf(withLeaving(this.#state, partition)).includes(onNode);
-    // With the leader's size, a copy that has just begun would look whole.
-    const sized = (one: PartitionDescription): PartitionDescription =>
-      onNode === undefined ? one : { ...one, bytes: this.bytes(one.partition) };
-    const describe = (told: PartitionReports) => this.#described(told).filter(isWanted).map(sized);
-    const reports = reportsAwake(this.#logs, this.logIds().filter(isWanted));
+  describePartitions(): readonly PartitionDescription[] | Promise<readonly PartitionDescription[]> {
+    const reports = reportsAwake(this.#logs, this.logIds());
+    const describe = (told: PartitionReports) => this.#described(told);
     return reports instanceof Promise ? reports.then(describe) : describe(reports);
+  }
+
+  /** `nodeId`: this node's. */
+  sizesHere(nodeId: number): readonly Pick<PartitionDescription, "partition" | "bytes">[] {
+    return [...this.#state.assignments.keys()]
+      .filter((partition) => idsOf(withLeaving(this.#state, partition)).includes(nodeId))
+      .map((partition) => ({ partition, bytes: this.bytes(partition) }));
   }
 
   /** Of a partition whose leader did not tell: what this node knows. */

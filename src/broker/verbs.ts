@@ -40,8 +40,8 @@ export function topicVerbs(parts: BrokerParts): TopicVerbs {
       const topic = topics.byName(name);
       return topic === null ? unknownTopic(name) : topics.describe(topic);
     },
-    describePartitions: (name, onNode) =>
-      topics.byName(name)?.describePartitions(onNode) ?? unknownTopic(name),
+    describePartitions: (name) => topics.byName(name)?.describePartitions() ?? unknownTopic(name),
+    sizesHere: (name) => topics.byName(name)?.sizesHere(parts.nodeId) ?? [],
     isRecentlyMadeAnew: (name) => leaders.isRecentlyMadeAnew(name),
     endOfLostEpoch(name, of) {
       const topic = topics.byName(name);

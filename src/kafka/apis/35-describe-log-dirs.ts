@@ -56,9 +56,11 @@ interface Asked {
 }
 
 async function sizesOf({ topic, partitions }: Asked, { broker, addresses }: Services) {
-  const onNode = addresses.isGateway ? undefined : addresses.nodeId;
   const wanted = partitions && new Set(partitions);
-  const found = await broker.topics.describePartitions(topic, onNode);
+  // A gateway stands for all nodes.
+  const found = addresses.isGateway
+    ? await broker.topics.describePartitions(topic)
+    : broker.topics.sizesHere(topic);
   const here = "ok" in found ? [] : found;
   return {
     name: topic,
