@@ -10,6 +10,7 @@ import { nodeIdOf, partitionName, type ClusterAnswer } from "./cluster-answers.t
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { byteText, tableLines, timeText } from "./format.ts";
+import { askCluster } from "./node-visits.ts";
 import { seenPart } from "./outcome.ts";
 
 const lookMs = 1_000;
@@ -61,10 +62,8 @@ export const removalText = (nodeId: number): string =>
 export async function clusterRebalance({ options, terminal }: Invocation): Promise<number> {
   const { pause, resume } = options;
   if (pause && resume) throw new WrongUsage("Either --pause or --resume");
-  const client = new Client(options);
-  const headers = { "rivulet-consistency": "local" };
-  const { nodes } = (await client.ask("/v1/cluster", { headers })).json as ClusterAnswer;
-  const { json } = await client.ask(
+  const { nodes } = await askCluster(options);
+  const { json } = await new Client(options).ask(
     "/v1/cluster/rebalance",
     pause || resume ? { method: "PATCH", body: { paused: pause } } : {},
   );
