@@ -249,6 +249,7 @@ const rows: readonly Command[] = [
       "If records are deleted before their turn, --until-end says so, prints the rest and, without --group, exits with 1.\n" +
       "A tail whose topic is deleted ends, with 1 if it has not reached --max.\n" +
       "With --group it is a member: it prints its share, commits what is printed, and hands over when it ends.\n" +
+      "An output that is closed from the start (>&-) counts as /dev/null: what goes there is committed too.\n" +
       "--until-end then stops once the group has passed the end, or when this member has got nothing for 3 s.\n" +
       "It exits with 1 if records are left and no other member that reads the topic is heard within 20 s.\n" +
       "With --file, --accept-loss rewrites a folder that has lost its newest wal file from what is left.",
