@@ -15,7 +15,7 @@ export async function clusterPlacement({ options, terminal }: Invocation): Promi
     alters ? { method: "PATCH", body } : {},
   );
   const placement = json as ClusterPlacement;
-  const lines = describe(placement, seenPart(options));
+  const lines = describe(placement, await seenPart(options));
   await terminal.out(`${options.json ? JSON.stringify(json) : lines.join("\n")}\n`);
   return alters || placement.faults.length === 0 ? 0 : 1;
 }

@@ -24,7 +24,7 @@ import type { Invocation } from "./commands.ts";
 import { levelText } from "./cluster-upgrade.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { obstacleLines, removalText } from "./maintenance.ts";
-import { tell } from "./outcome.ts";
+import { seenPart, tell } from "./outcome.ts";
 
 /** The node asks leaders that may be down: it answers within seconds. */
 const patienceMs = 15_000;
@@ -37,8 +37,9 @@ export async function clusterStatus({ options, terminal }: Invocation): Promise<
   const warnings = await client.warnings();
   const regions = regionsOf(cluster);
   const told = { ...cluster, regions, warnings, partitionList: partitions };
-  // Without a key the two differ only by a topic that was made meanwhile.
-  const total = options.token === undefined ? partitions.length : cluster.partitions;
+  // Where nothing is hidden, the two differ only by a topic that was made meanwhile.
+  const isPart = cluster.partitions > partitions.length && (await seenPart(options)) !== "";
+  const total = isPart ? cluster.partitions : partitions.length;
   const lines = describe({ ...cluster, partitions: total }, partitions, warnings);
   await terminal.out(`${options.json ? JSON.stringify(told) : lines.join("\n")}\n`);
   const leaderless = partitions.some(({ leader }) => leader === null);

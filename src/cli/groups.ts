@@ -29,7 +29,7 @@ export async function listGroups({ options, terminal }: Invocation): Promise<num
     await print({ options, terminal }, group, [[escapeCell(name), type, state].join("\t")]);
     count++;
   }
-  const which = seenPart(options);
+  const which = count === 0 ? await seenPart(options) : "";
   if (count === 0 && !options.json)
     terminal.say(
       options.prefix === null
@@ -42,7 +42,7 @@ export async function listGroups({ options, terminal }: Invocation): Promise<num
 export async function describeGroup(call: Invocation): Promise<number> {
   const { options, positionals, terminal } = call;
   const { json } = await new Client(options).ask(`/v1/groups/${segment(positionals[0])}`);
-  const scope = seenPart(options, " in the topics");
+  const scope = await seenPart(options, " in the topics");
   const text = options.json ? JSON.stringify(json) : describe(json as Group, scope);
   await terminal.out(`${text}\n`);
   // A script that waits for no lag would go on. Not where records wait: in a large group there may be no time to find their age.

@@ -72,7 +72,7 @@ export async function clusterRebalance({ options, terminal }: Invocation): Promi
     ...nodeLines(plan),
     "",
     ...(options.plan ? plan.moves.map(moveLine) : []),
-    ...summaryLines(plan, seenPart(options, " in the topics")),
+    ...summaryLines(plan, await seenPart(options, " in the topics")),
   ];
   await terminal.out(`${options.json ? JSON.stringify(plan) : lines.join("\n")}\n`);
   for (const { nodeId } of nodes)

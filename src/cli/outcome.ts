@@ -1,5 +1,7 @@
 // How a command tells what it has done or found: JSON for a program, words for a person. All resolve to the exit code.
 
+import { isObject } from "../parsed-json.ts";
+import { Client } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 
 type Output = Pick<Invocation, "options" | "terminal">;
@@ -31,6 +33,12 @@ export async function printEach(
   return 0;
 }
 
-/** Words that limit a claim about all to what the caller's key shows; none without a key. */
-export const seenPart = ({ token }: Invocation["options"], before = ""): string =>
-  token === undefined ? "" : `${before} that you may see`;
+/** Words that limit a claim about all to what the caller is shown; none where the node hides nothing, or no person reads. */
+export async function seenPart(options: Invocation["options"], before = ""): Promise<string> {
+  if (options.json) return "";
+  // What the command has done stands, also if this is not answered.
+  const told = await new Client(options).ask("/v1/session").catch(() => null);
+  const session = told?.json;
+  const seesAll = isObject(session) && (session.auth !== "on" || session.superUser === true);
+  return seesAll ? "" : `${before} that you may see`;
+}

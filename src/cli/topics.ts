@@ -43,7 +43,7 @@ export async function listTopics({ options, terminal }: Invocation): Promise<num
     ];
     await print({ options, terminal }, topic, [cells.join("\t")]);
   }
-  const which = seenPart(options);
+  const which = count === 0 ? await seenPart(options) : "";
   if (count === 0 && !options.json)
     terminal.say(
       options.prefix === null

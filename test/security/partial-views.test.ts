@@ -55,3 +55,15 @@ test.each(["", " --json"])(
     expect(err).toContain("The configs of orders are left out");
   },
 );
+
+test("a caller without a key is told of a part too, and a super user of all", async () => {
+  await shop.allow("ANONYMOUS", "describe", "cluster", "kafka-cluster");
+  await shop.allow("ANONYMOUS", "describe", "topic", "orders");
+  const env = { RIVULET_URL: shop.url };
+  expect((await runLine("cluster status", { env })).out).toMatch(/may describe 2, all led$/m);
+  expect((await runLine("cluster placement", { env })).out).toContain("topic that you may see");
+  const { out } = await runLine("cluster placement", {
+    env: { ...env, RIVULET_TOKEN: shop.admin },
+  });
+  expect(out).toContain("Every topic lies as its configs want.");
+});
