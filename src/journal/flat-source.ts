@@ -93,13 +93,20 @@ function withBadSectors(file: FlatFile, badSectors: readonly number[]): FlatFile
   return { bytes: file.bytes, read, close: () => file.close() };
 }
 
-/** The files of a journal that is not open, oldest first, each with the frame at which a later one takes over. */
-export function fullFilesOf(
-  names: readonly string[],
-  open: (name: string) => FlatFile,
-): FullFile[] {
+/** The files of a journal that is not open, oldest first, each with the frame at which a later one takes over. As at a start, newest
+ *  ones in which no flush counts are left out: their number must not void the flush before, which was to be written again there. */
+export function fullFilesOf(all: readonly string[], open: (name: string) => FlatFile): FullFile[] {
+  const names = all.slice(0, 1 + all.findLastIndex((name) => hasFlush(open(name))));
   const firsts = names.map((name) => readFile(open(name), firstFrameNumber) ?? Infinity);
   return names.map((name, i) => ({ name, endNumber: Math.min(...firsts.slice(i + 1)) }));
+}
+
+/** Also one that is damaged. Closes the file. */
+function hasFlush(file: FlatFile): boolean {
+  let items = 0;
+  const follow = () => void items++;
+  readFile(file, (bytes) => scanWal({ bytes, endNumber: Infinity, batches: "last", follow }));
+  return items > 0;
 }
 
 /** The heads of all frames below `endNumber` that can be read, in order. */

@@ -33,7 +33,7 @@ import { eachHead, fullFilesOf } from "./flat-source.ts";
 import { scanWal, type Frame, type LostFrames } from "./wal-scan.ts";
 import { walName, walNumber } from "./wal.ts";
 import type { ReplicaLog } from "./replica-log.ts";
-import { openFlatFile, readFile, type FlatFile } from "./flat-file.ts";
+import { openFlatFile, readFile } from "./flat-file.ts";
 
 export interface VerifyReport {
   readonly dir: string;
@@ -153,11 +153,6 @@ class Verification {
     const used = files.filter(({ bytes }) => bytes > 0);
     const open = (name: string) => openFlatFile(join(this.#dir, name));
     const names = used.map(({ name }) => name);
-    // As at a start: its number must not void the flush in the file before, which was to be written again here.
-    if (names.length > 1 && isCutOffAtOnce(open(names.at(-1)!))) {
-      this.#harmless.push(`${names.pop()} ends in a write that was cut off`);
-      done(used.at(-1)!);
-    }
     const full = fullFilesOf(names, open);
     for (const [i, { name, endNumber }] of full.entries()) {
       const follow = (item: Frame | LostFrames) => this.#follow(name, item);
@@ -165,6 +160,10 @@ class Verification {
       if (readFile(open(name), scan).torn)
         this.#harmless.push(`${name} ends in a write that was cut off`);
       done(used[i]);
+    }
+    for (const file of used.slice(full.length)) {
+      this.#harmless.push(`${file.name} ends in a write that was cut off`);
+      done(file);
     }
     // The newest checkpoint tells of entries, and not where they lie.
     for (const { name, endNumber } of full.slice(0, -1)) {
@@ -311,14 +310,6 @@ class Verification {
       this.#damage.push({ ...place, logId, ...noRecords, detail });
     }
   }
-}
-
-/** Whether the newest file has no flush that counts. Closes it. */
-function isCutOffAtOnce(file: FlatFile): boolean {
-  let items = 0;
-  const follow = () => void items++;
-  readFile(file, (bytes) => scanWal({ bytes, endNumber: Infinity, batches: "last", follow }));
-  return items === 0;
 }
 
 /** Entries that neither the log's spans nor the flat files have. */

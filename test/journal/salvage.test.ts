@@ -88,6 +88,29 @@ test("a replica that salvage() empties goes on behind the offsets that it had", 
   ]);
 });
 
+test("salvage() keeps the last flush where it stood, when a start was cut off in writing it again", async () => {
+  const [world, slabs, index] = [new VirtualWorld(1), createSlabPool(), logIndex(1)];
+  const store = new SimulatedStore({ random: () => 0.5 });
+  const [{ disk }, { files }] = [store, store.segments];
+  const open = () => world.until(openJournal({ world, store, slabs, freeBytesMin: 0 }));
+  const first = await open();
+  for (const logId of ["controller", "t/0"]) {
+    const replica = first.createReplica({ logId, incarnation: 1 });
+    const entries = [entryOf(slabs, { index, term: 1, baseOffset: 0, bytes: 8_000 })];
+    const hardState = { term: term(1), vote: 1, commit: index };
+    await world.until(first.enqueue({ replica, entries, hardState }));
+  }
+  await world.until(first.close());
+  await world.until((await open()).close());
+  disk.files.get(walName(2))!.length = 4_096;
+  disk.files.delete(walName(3));
+  expect(await open().catch(String)).toContain("--accept-loss");
+
+  const openFlat = (name: string) => flatFile(disk, name);
+  const parts = { world, disk, files, openFlat, metadataLogId: "controller", logIds: ["t/0"] };
+  expect(await world.until(salvage(parts))).toEqual(new Map([["t/0", 1]]));
+});
+
 test.each([1, 2])(
   "salvage() joins no parts across a flat file that is gone, with %d of an earlier attempt before it",
   async (count) => {
