@@ -29,8 +29,8 @@ import { LibsqlFiles } from "./segment-folder.ts";
 import type { SegmentDamage } from "./segments.ts";
 import { copyOfName, isOfUse, isWholeCopy } from "./state-copies.ts";
 import { blocksOf, isDamage } from "./stored-blocks.ts";
-import { eachHead, fullFilesOf } from "./flat-source.ts";
-import { scanWal, type Frame, type LostFrames } from "./wal-scan.ts";
+import { fullFilesOf } from "./flat-source.ts";
+import { scanWal, type Frame, type LostFrames, type ScanOptions } from "./wal-scan.ts";
 import { walName, walNumber } from "./wal.ts";
 import type { ReplicaLog } from "./replica-log.ts";
 import { openFlatFile, readFile } from "./flat-file.ts";
@@ -154,26 +154,23 @@ class Verification {
     const open = (name: string) => openFlatFile(join(this.#dir, name));
     const names = used.map(({ name }) => name);
     const full = fullFilesOf(names, open);
-    for (const [i, { name, endNumber }] of full.entries()) {
+    const scan = (i: number, how: Pick<ScanOptions, "batches" | "follow">) => {
+      const { name, endNumber } = full[i];
+      // A power cut may bring a deleted file back without the next. What is really missed, #verifyComplete() names.
+      const lacksNext = names[i + 1] !== walName(walNumber(name)! + 1);
+      return readFile(open(name), (bytes) => scanWal({ bytes, endNumber, lacksNext, ...how }));
+    };
+    for (const [i, name] of names.entries()) {
       const follow = (item: Frame | LostFrames) => this.#follow(name, item);
-      const scan = (bytes: number) => scanWal({ bytes, endNumber, batches: "all", follow });
-      if (readFile(open(name), scan).torn)
+      if (i >= full.length || scan(i, { batches: "all", follow }).torn)
         this.#harmless.push(`${name} ends in a write that was cut off`);
       done(used[i]);
     }
-    for (const file of used.slice(full.length)) {
-      this.#harmless.push(`${file.name} ends in a write that was cut off`);
-      done(file);
-    }
     // The newest checkpoint tells of entries, and not where they lie.
-    for (const { name, endNumber } of full.slice(0, -1)) {
-      const file = open(name);
-      try {
-        eachHead(file, endNumber, (head) => this.#table?.locate(head, someFile));
-      } finally {
-        file.close();
-      }
-    }
+    const locate = (item: Frame | LostFrames): void => {
+      if (item.kind === "frame") for (const head of item.heads) this.#table?.locate(head, someFile);
+    };
+    for (let i = 0; i < full.length - 1; i++) scan(i, { batches: "last", follow: locate });
   }
 
   #follow(file: string, item: Frame | LostFrames): void {

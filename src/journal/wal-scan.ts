@@ -49,6 +49,8 @@ export interface ScanOptions {
   readonly bytes: number;
   /** What the file holds from this number on is void: a newer file begins with it. Infinity for the newest. */
   readonly endNumber: number;
+  /** The file that told where this one ends is gone: its end is judged as the newest one's. */
+  readonly lacksNext?: boolean;
   /** "last": batches of frames that were surely answered are passed over. */
   readonly batches: "last" | "all";
   /** Called in order. */
@@ -88,7 +90,7 @@ class Scan {
   constructor(options: ScanOptions) {
     this.#options = options;
     this.#file = new FrameReader(options.bytes);
-    this.#continued = options.endNumber !== Infinity;
+    this.#continued = options.endNumber !== Infinity && options.lacksNext !== true;
   }
 
   *run(): FileReading<ScanEnd> {

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { pack } from "msgpackr/pack";
 import { mkdirSync, mkdtempDisposableSync, readdirSync, readFileSync } from "node:fs";
-import { rmSync, truncateSync, writeFileSync } from "node:fs";
+import { existsSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { crc32c } from "../../src/bytes/crc32c.ts";
@@ -12,7 +12,7 @@ import { verifyFolder } from "../../src/journal/verify.ts";
 import { logIndex } from "../../src/quantities.ts";
 import { runArgs } from "../cli/memory-terminal.ts";
 import { entriesFrom, flatFile, rowsOf } from "./flat-file.ts";
-import { FolderJournal } from "./folder-journal.ts";
+import { FolderJournal, until } from "./folder-journal.ts";
 
 test("verify names the saved state that a damaged or lost segment held", async () => {
   using data = mkdtempDisposableSync(join(tmpdir(), "rivulet-verify-"));
@@ -106,6 +106,31 @@ test("verify reads the last flush where it stood, when a start was cut off in wr
   const harmless = ["wal-0000000002 ends in a write that was cut off"];
   expect(verifyFolder(data.path)).toMatchObject({ entries: 1, damage: [], harmless });
 });
+
+test.each([
+  ["whole", 0],
+  ["cut off", 6_000],
+])(
+  "verify takes a sealed file that is back without the next, its last write %s",
+  async (_, cut) => {
+    using data = mkdtempDisposableSync(join(tmpdir(), "rivulet-verify-"));
+    await using bench = new FolderJournal({ fileRowsMax: 20 }, join(data.path, "journal"));
+    await bench.open();
+    const replica = bench.create("a/0");
+    for (const bytes of [200, 8_000]) await bench.append(replica, { count: 1, bytes });
+    await bench.journal.close();
+    const first = join(bench.dir, "wal-0000000001");
+    truncateSync(first, statSync(first).size - cut);
+    const comesBack = readFileSync(first);
+    await bench.open();
+    await bench.append(replica, { count: 40 });
+    await until(() => !existsSync(join(bench.dir, "wal-0000000002")));
+    await bench.journal.close();
+    writeFileSync(first, comesBack);
+    expect(verifyFolder(data.path)).toMatchObject({ damage: [] });
+    expect((await bench.open()).state(replica).damage).toEqual([]);
+  },
+);
 
 function verifyFlat(bytes: Uint8Array) {
   using data = mkdtempDisposableSync(join(tmpdir(), "rivulet-verify-"));
