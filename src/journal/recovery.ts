@@ -43,6 +43,27 @@ export function recover(disk: Disk, now: number): Promise<Recovered> {
   return new Recovery(disk, now).run();
 }
 
+/** Throws storage_damaged where names and sizes show that the newest flat file is lost. `found`: as Disk.list() tells them.
+ *  `cutOff`: the newest files in which no frame counts. */
+export function checkNewest(found: readonly FoundFile[], cutOff: readonly FoundFile[]): void {
+  const names = found.map(({ name }) => name);
+  const { files } = flatFilesAmong(found);
+  const spare = files.pop();
+  if (spare !== undefined && spare.bytes > 0) throw newestLost(walName(spare.number + 1));
+  let next = spare?.number ?? 1;
+  const sealed = lastSealed(names);
+  for (const newest of files.toReversed()) {
+    if (newest.number + 1 !== next) throw newestLost(walName(next - 1));
+    if (newest.number <= sealed) throw olderThanSegments(newest.name, sealed);
+    if (!cutOff.some(({ name }) => name === newest.name)) return;
+    next = newest.number;
+  }
+  // Before the first answer there are two files at most, the second one is empty, and there is no folder of segments.
+  const used = files.at(0)?.number ?? next - 1;
+  if (used > 1 || names.includes(segmentsName))
+    throw newestLost(used > 0 ? walName(used) : "wal-*");
+}
+
 /** Whoever has peers must rejoin them as another: it would vote twice. */
 const voteLost: DamagedRange = {
   ...noEntry,
@@ -66,8 +87,6 @@ class Recovery {
   /** Of the newest file: read, and not followed yet. */
   #last: PlacedFrame | null = null;
   #relaxed = false;
-  /** The folder of segments is there, which is made after the first frame. */
-  #wasUsed = false;
 
   constructor(disk: Disk, now: number) {
     this.#disk = disk;
@@ -78,16 +97,12 @@ class Recovery {
     const found = await this.#disk.list();
     const files = await this.#flatFiles(found);
     const sealed = lastSealed(found.map(({ name }) => name));
+    checkNewest(found, []);
     const spare = files.pop();
-    if (spare !== undefined && spare.bytes > 0) throw newestLost(walName(spare.number + 1));
     const newest = files.at(-1);
-    if (spare !== undefined && newest !== undefined && newest.number + 1 !== spare.number)
-      throw newestLost(walName(spare.number - 1));
-    if (newest !== undefined && newest.number <= sealed)
-      throw olderThanSegments(newest.name, sealed);
     const nextFrame = newest === undefined ? null : await this.#followNewest(newest);
     if (spare === undefined || newest === undefined || nextFrame === null)
-      return await this.#withoutNewest(files, spare);
+      return await this.#withoutNewest(files, found);
     const last = this.#last && (await this.#checked(this.#last));
     // Rows that do not continue the checkpoint before them would be a bug at the next start.
     const again = last !== null && last.frame.damaged.length === 0 && !this.#table.gapped;
@@ -108,37 +123,27 @@ class Recovery {
     };
   }
 
-  /** Flat files by number. Empty ones go but for the first behind those that hold something, whose number tells that none is
-   *  missing: a crash came between their making and their use. */
+  /** Those that count; the others are deleted. */
   async #flatFiles(found: readonly FoundFile[]): Promise<FlatFile[]> {
-    const files: FlatFile[] = [];
-    for (const { name, bytes } of found) {
-      if (/^(?:journal|sealed)-.*\.db$/.test(name)) throw formerFormat(name);
-      this.#wasUsed ||= name === segmentsName;
-      const number = walNumber(name);
-      if (number !== null) files.push({ name, bytes, number });
-    }
-    files.sort((a, b) => a.number - b.number);
-    const spare = 1 + files.findLastIndex(({ bytes }) => bytes > 0);
-    const unused = files.filter(({ bytes }, i) => bytes === 0 && i !== spare);
+    const former = found.find(({ name }) => /^(?:journal|sealed)-.*\.db$/.test(name));
+    if (former !== undefined) throw formerFormat(former.name);
+    const { files, unused } = flatFilesAmong(found);
     await this.#disk.remove(unused.map(({ name }) => name));
-    return files.filter((file) => !unused.includes(file));
+    return files;
   }
 
   /** Either nothing was ever answered, or the newest file's first frame was cut off. Then the file says nothing, and its
    *  number must not void the same frame in the file before, which was to be written again here and may have been answered. */
   async #withoutNewest(
     files: readonly FlatFile[],
-    spare: FlatFile | undefined,
+    found: readonly FoundFile[],
   ): Promise<Recovered> {
     const newest = files.at(-1);
     if (newest !== undefined && files.length > 1) {
       await this.#disk.create(newest.name);
       return await new Recovery(this.#disk, this.#now).run();
     }
-    // Before the first answer there are two files at most, and the second one is empty.
-    const used = newest?.number ?? (spare?.number ?? 1) - 1;
-    if (used > 1 || this.#wasUsed) throw newestLost(used > 0 ? walName(used) : "wal-*");
+    checkNewest(found, files);
     const nothing = { rows: [], files: [], unsynced: false, notes: this.#notes };
     const first = { lastFrame: 0, nextFrame: 1, nextFile: 1, spareReady: false };
     return { table: this.#table, ...nothing, ...first };
@@ -265,6 +270,19 @@ class Recovery {
       return { log, row: { ...row, batch } };
     });
   }
+}
+
+/** Flat files by number. Empty ones are unused but for the first behind those that hold something, whose number tells that none is
+ *  missing: a crash came between their making and their use. */
+function flatFilesAmong(found: readonly FoundFile[]): Record<"files" | "unused", FlatFile[]> {
+  const all = found.flatMap(({ name, bytes }) => {
+    const number = walNumber(name);
+    return number === null ? [] : { name, bytes, number };
+  });
+  all.sort((a, b) => a.number - b.number);
+  const spare = 1 + all.findLastIndex(({ bytes }) => bytes > 0);
+  const unused = all.filter(({ bytes }, i) => bytes === 0 && i !== spare);
+  return { files: all.filter((file) => !unused.includes(file)), unused };
 }
 
 /** Its term may be lost too, and is at least that of its last entry. */

@@ -1,6 +1,6 @@
 // `rivulet verify DIR`: every byte of a stopped node's journal, compared with its sums.
 //
-//   flat files   the scan of a start, but over all batches
+//   flat files   the checks and the scan of a start, but over all batches
 //   segments     heads, blocks and parts of states
 //   logs         that one of those files has each entry, and the newest state
 //   copies       of states, each as its log would read it
@@ -23,7 +23,7 @@ import { entryKindOf, rowKinds, unpackIdentity } from "./control-rows.ts";
 import type { RowHead } from "./frame.ts";
 import { lockFile } from "./lock-file.ts";
 import { LogTable, nowhere } from "./log-table.ts";
-import { lastSealed } from "./seal-mark.ts";
+import { checkNewest } from "./recovery.ts";
 import { partSum, type SegmentFiles, type Span } from "./segment-file.ts";
 import { LibsqlFiles } from "./segment-folder.ts";
 import type { SegmentDamage } from "./segments.ts";
@@ -111,7 +111,6 @@ class Verification {
     let bytesDone = 0;
     const done = ({ name: file, bytes }: FoundFile) =>
       this.#onProgress({ file, bytesDone: (bytesDone += bytes), bytesTotal });
-    this.#verifyNewest(flat, segments === null ? 0 : lastSealed(readdirSync(folder)));
     this.#verifyFlat(flat, done);
     for (const file of sealed) {
       this.#verifySegment(segments!, file.segment);
@@ -134,19 +133,19 @@ class Verification {
     return names.map((name) => ({ name, bytes: statSync(join(this.#dir, name)).size }));
   }
 
-  /** `sealed`: the number of the latest flat file of which segments were made. */
-  #verifyNewest(files: readonly FoundFile[], sealed: number): void {
-    const newest = files.at(-1);
-    if (newest === undefined) return this.#fileDamage("journal", "there is no flat file");
-    if (newest.bytes > 0)
-      this.#fileDamage(walName(walNumber(newest.name)! + 1), "the newest flat file is missing");
-    const used = files.filter(({ bytes }) => bytes > 0);
-    const spare = files.find(({ name }) => name > (used.at(-1)?.name ?? ""));
-    const before = spare === undefined ? 0 : walNumber(spare.name)! - 1;
-    if (before > 0 && used.at(-1)?.name !== walName(before))
-      this.#fileDamage(walName(before), "the newest flat file is missing");
-    else if (spare !== undefined && sealed > 0 && before <= sealed)
-      this.#fileDamage(walName(sealed + 1), "the flat files are older than the segments");
+  /** By the rule of a start. */
+  #verifyNewest(flat: readonly FoundFile[], cutOff: readonly FoundFile[]): void {
+    const folder = join(this.#dir, segmentsName);
+    const beside = isThere(folder) ? [segmentsName, ...readdirSync(folder)] : [];
+    try {
+      checkNewest([...flat, ...beside.map((name) => ({ name, bytes: 0 }))], cutOff);
+    } catch (error) {
+      if (!(error instanceof Fault)) throw error;
+      return this.#fileDamage(String(error.members["file"]), error.message);
+    }
+    // A start would begin anew.
+    if (!flat.some(({ name, bytes }) => bytes > 0 || name === walName(1)))
+      this.#fileDamage("journal", "there is no flat file");
   }
 
   #verifyFlat(files: readonly FoundFile[], done: (file: FoundFile) => void): void {
@@ -154,6 +153,7 @@ class Verification {
     const open = (name: string) => openFlatFile(join(this.#dir, name));
     const names = used.map(({ name }) => name);
     const full = fullFilesOf(names, open);
+    this.#verifyNewest(files, used.slice(full.length));
     const scan = (i: number, how: Pick<ScanOptions, "batches" | "follow">) => {
       const { name, endNumber } = full[i];
       // A power cut may bring a deleted file back without the next. What is really missed, #verifyComplete() names.

@@ -5,10 +5,14 @@ import { existsSync, rmSync, statSync, truncateSync, writeFileSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { crc32c } from "../../src/bytes/crc32c.ts";
+import type { Fault } from "../../src/errors.ts";
 import { controlRow } from "../../src/journal/control-rows.ts";
+import { folderStore } from "../../src/journal/folder-store.ts";
 import { headerBytes, type LogRow } from "../../src/journal/frame.ts";
+import { recover } from "../../src/journal/recovery.ts";
 import { openSqlite } from "../../src/journal/sqlite.ts";
 import { verifyFolder } from "../../src/journal/verify.ts";
+import { walName } from "../../src/journal/wal.ts";
 import { logIndex } from "../../src/quantities.ts";
 import { runArgs } from "../cli/memory-terminal.ts";
 import { entriesFrom, flatFile, rowsOf } from "./flat-file.ts";
@@ -131,6 +135,28 @@ test.each([
     expect((await bench.open()).state(replica).damage).toEqual([]);
   },
 );
+
+test.each([
+  ["its only file is empty", [0, 0]],
+  ["its only file is cut off in the checkpoint", [100, 0]],
+  ["the older file is gone, and the newest is cut off in the checkpoint", [null, 100, 0]],
+  ["the file before a write that was cut off is gone", [Infinity, null, 100, 0]],
+])("verify names the file for which a start refuses a journal when %s", async (_, bytesLeft) => {
+  using data = mkdtempDisposableSync(join(tmpdir(), "rivulet-verify-"));
+  await using bench = new FolderJournal({}, join(data.path, "journal"));
+  for (let life = 1; life < bytesLeft.length; life++) await (await bench.open()).close();
+  mkdirSync(join(bench.dir, "segments"), { recursive: true });
+  for (const [i, bytes] of bytesLeft.entries()) {
+    const file = join(bench.dir, walName(i + 1));
+    if (bytes === null) rmSync(file);
+    else writeFileSync(file, readFileSync(file).subarray(0, bytes));
+  }
+  const report = verifyFolder(data.path);
+  const { disk } = folderStore({ dir: bench.dir, slabs: bench.slabs });
+  const refusal = await recover(disk, 0).catch((fault: unknown) => fault);
+  await disk.close();
+  expect(report).toMatchObject({ damage: [{ file: (refusal as Fault).members["file"] }] });
+});
 
 function verifyFlat(bytes: Uint8Array) {
   using data = mkdtempDisposableSync(join(tmpdir(), "rivulet-verify-"));

@@ -186,7 +186,7 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "segments without flat files are an empty journal",
     file: "src/journal/recovery.ts",
-    find: " || this.#wasUsed)",
+    find: " || names.includes(segmentsName))",
     replace: ")",
     test: "test/journal/promises.test.ts",
   },
