@@ -207,9 +207,10 @@ class Recovery {
     take: ScanOptions["follow"],
   ): Promise<ScanEnd> {
     const follow = (item: Frame | LostFrames): void => {
-      if (item.kind === "lost")
+      // A deleted file that is back without the next ends before its end number. What is really missed, nameHoles() tells.
+      if (item.kind === "lost" && item.end > item.position)
         this.#notes.push(`Bytes ${item.position}-${item.end} of ${name} are lost`);
-      else this.#relaxed ||= (item.flags & frameFlags.relaxed) !== 0;
+      if (item.kind === "frame") this.#relaxed ||= (item.flags & frameFlags.relaxed) !== 0;
       if (item.kind === "frame" && item.copies === 1)
         this.#notes.push(`One copy of heads at ${item.position} of ${name} is bad`);
       take(item);

@@ -132,7 +132,9 @@ test.each([
     await bench.journal.close();
     writeFileSync(first, comesBack);
     expect(verifyFolder(data.path)).toMatchObject({ damage: [] });
-    expect((await bench.open()).state(replica).damage).toEqual([]);
+    const journal = await bench.open();
+    expect(journal.state(replica).damage).toEqual([]);
+    expect(journal.health().detail).not.toContain("are lost");
   },
 );
 
