@@ -26,6 +26,7 @@ import { assignWhenDue, consumerState, refresh, wantedTopics } from "./assignmen
 import { assignors } from "./assignors.ts";
 import { patternFault, searchSoon } from "./patterns.ts";
 import {
+  gainedAfter,
   hasExactly,
   heldSince,
   joined,
@@ -84,7 +85,8 @@ export function consumerHeartbeat(
   if (fault !== null) return fault;
   const former = formerSelf(group, request);
   const before = former === null ? found : replace(turn, groupId, { former, memberId });
-  const after = advance(turn, { groupId, memberId }, { before, metadata, owned });
+  const spokenEpoch = memberEpoch === epochs.join ? undefined : memberEpoch;
+  const after = advance(turn, { groupId, memberId }, { before, metadata, owned, spokenEpoch });
   if (isNewPattern) searchSoon(turn, groupId);
   const timeoutMs = sessionMs(turn, groupId, after);
   turn.remind("session", groupId, memberId, timeoutMs);
@@ -102,13 +104,15 @@ export function consumerHeartbeat(
   };
 }
 
+interface Said extends Pick<MemberState, "metadata">, Pick<Heartbeat, "owned"> {
+  readonly before: MemberState;
+  /** Left out by a member that joins. */
+  readonly spokenEpoch?: number;
+}
+
 /** Takes what a member of either protocol says about itself, and brings it one step nearer to its target. */
-export function advance(
-  turn: Turn,
-  key: KeyOf<"consumerMember">,
-  said: { readonly before: MemberState } & Pick<MemberState, "metadata"> & Pick<Heartbeat, "owned">,
-): MemberState {
-  const { before, metadata, owned } = said;
+export function advance(turn: Turn, key: KeyOf<"consumerMember">, said: Said): MemberState {
+  const { before, metadata, owned, spokenEpoch = before.current.memberEpoch } = said;
   if (owned !== null) delete turn.sessionOf(key.groupId, key.memberId)?.untaken;
   const why = changeOf(before.metadata, metadata, key.memberId);
   if (why !== null || !isEqual(metadata, before.metadata))
@@ -116,7 +120,7 @@ export function advance(
   if (why !== null) refresh(turn, key.groupId, why);
   followTopics(turn, key.groupId);
   assignWhenDue(turn, key.groupId);
-  return reconcile(turn, key, { owned, mustLook: why !== null });
+  return reconcile(turn, key, { owned, spokenEpoch, mustLook: why !== null });
 }
 
 /** Before a member is told partitions: topics that this node does not know yet are left out, and must bring a new epoch later. */
@@ -194,6 +198,9 @@ function noteOwned(
   { before, after }: Readonly<Record<"before" | "after", MemberState>>,
 ): void {
   const [had, has] = [before.current.assignedPartitions, after.current.assignedPartitions];
+  // A new coordinator has only the epoch to go by.
+  if (session.isAcknowledged === undefined && owned === null)
+    session.untaken = gainedAfter(before, memberEpoch);
   session.isAcknowledged =
     isEqual(has, had) &&
     (owned === null ? session.isAcknowledged === true : hasExactly(owned, has));
@@ -325,15 +332,17 @@ function speaking(group: ConsumerState, request: Heartbeat): MemberState | Refus
   if ("ok" in member) return member;
   const { memberEpoch: epoch, previousMemberEpoch: previous } = member.current;
   if (request.memberEpoch === epoch) return member;
-  // The answer with the newest epoch may have been lost: the member asks again with the one before.
-  if (request.memberEpoch === previous && hasOnly(member, request.owned)) return member;
+  // Every answer since the epoch that it spoke in may have been lost. Kafka forgives one, but its members wait five times as long.
+  const isBehind = previous > 0 && previous <= request.memberEpoch && request.memberEpoch < epoch;
+  if (isBehind && hasOnly(member, request.owned)) return member;
   const detail = `Member ${request.memberId} of group ${request.groupId} is in epoch ${epoch}, got ${request.memberEpoch}: it must give up its partitions and join again`;
   return refuse("fenced_member_epoch", detail);
 }
 
+/** After a timeout librdkafka does not say what it owns. Its epoch has risen only at its word that it gave up what it had to. */
 function hasOnly(member: MemberState, owned: readonly OwnedByMember[] | null): boolean {
   const has = heldSince(member, Infinity);
-  return owned?.every((one) => one.partitions.every((at) => has(one.topicId, at))) ?? false;
+  return owned?.every((one) => one.partitions.every((at) => has(one.topicId, at))) ?? true;
 }
 
 /** What was left out stays as it was. Who joins says all that it reads: a static member may be back with another program. */
@@ -376,7 +385,7 @@ function changeOf(
 function reconcile(
   turn: Turn,
   key: { readonly groupId: string; readonly memberId: string },
-  how: { readonly owned: readonly OwnedByMember[] | null; readonly mustLook: boolean },
+  how: Pick<Heartbeat, "owned"> & { readonly spokenEpoch: number; readonly mustLook: boolean },
 ): MemberState {
   const { groupId, memberId } = key;
   const group = consumerState(turn, groupId);
@@ -392,7 +401,7 @@ function reconcile(
   );
   const free = (missing: TopicPartitions) => withoutTaken(group, memberId, missing);
   const owned = how.owned ?? ownedAtMost(turn, member);
-  const next = reconciled(current, { epoch, target, owned, free });
+  const next = reconciled(current, { epoch, target, spokenEpoch: how.spokenEpoch, owned, free });
   if (next === current) return member;
   turn.write([{ type: "memberAssignment", key, value: next }]);
   const isRevoking = next.state === memberStates.unrevoked;

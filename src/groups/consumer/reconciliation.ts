@@ -25,6 +25,8 @@ type Current = MemberState["current"];
 interface Goal {
   readonly epoch: number;
   readonly target: TopicPartitions;
+  /** The epoch that the member spoke in: it may miss this answer too, and do so again. */
+  readonly spokenEpoch: number;
   /** What the member says that it has; null: it did not say. */
   readonly owned: readonly OwnedByMember[] | null;
   /** What is left of these when others keep what they have. */
@@ -51,7 +53,7 @@ export function reconciled(current: Current, goal: Goal): Current {
   if (isSame && gained.length === 0 && revoked.length === 0) return current;
   return {
     memberEpoch: goal.epoch,
-    previousMemberEpoch: current.memberEpoch,
+    previousMemberEpoch: goal.spokenEpoch,
     state,
     assignedPartitions: joined(kept, gained),
     partitionsPendingRevocation: [],
@@ -170,4 +172,14 @@ export function heldSince({ current }: MemberState, epoch: number) {
   }
   return (topicId: string, partition: number): boolean =>
     held.get(topicId)?.has(partition) ?? false;
+}
+
+/** What the member was given in later epochs than that one; it may have to give it up already. */
+export function gainedAfter({ current }: MemberState, epoch: number): OwnedPartitions {
+  const all = [...current.assignedPartitions, ...current.partitionsPendingRevocation];
+  const later = all.map((owned) => {
+    const since = epochsOf(owned);
+    return { ...owned, partitions: owned.partitions.filter((_, at) => since[at] > epoch) };
+  });
+  return overlap(all, later, true);
 }
