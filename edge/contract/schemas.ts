@@ -276,7 +276,10 @@ const clusterNode = answer({
   region: textOrNull,
   kafka: { ...textOrNull, description: "host:port at which Kafka's clients reach it" },
   registeredAt: timestampSchema,
-  replicas: { ...count, description: "Partitions of which it is to have a replica" },
+  replicas: {
+    ...count,
+    description: "Partitions of which it is to have a replica, or keeps one until a move ends",
+  },
   leads: { ...count, description: "Partitions that it leads, as far as is known" },
   bootId: {
     type: ["integer", "null"],

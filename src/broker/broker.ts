@@ -243,7 +243,7 @@ export interface ClusterNode extends Pick<NodeState, "maintenance" | "absent"> {
   readonly kafka: string | null;
   /** ms since the epoch. */
   readonly registeredAt: number;
-  /** Replicas that the cluster's metadata places there, the controller's left out. */
+  /** Replicas that the cluster's metadata places there or has not moved away yet, the controller's left out. */
   readonly replicas: number;
   /** Its removal has begun. */
   readonly removing: boolean;

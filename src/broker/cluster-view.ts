@@ -325,7 +325,7 @@ export class ClusterView {
       .map((node) => ({
         ...shownOf(node),
         state: reachable(node.nodeId) ? ("up" as const) : ("down" as const),
-        replicas: state.load(node.nodeId).replicas,
+        replicas: state.replicasOn(node.nodeId),
         unconfirmedDeletions: state.deletionsAwaiting(node.nodeId).size,
         bootId: host.bootIdOf(node.nodeId),
         tripMs: host.tripMs(node.nodeId),

@@ -4,7 +4,7 @@ import { missingRegions } from "../cluster/regions.ts";
 import { regionsOf } from "../../edge/client/region-view.ts";
 import { systemWorld } from "../world.ts";
 import { tableLines, timeText } from "./format.ts";
-import { Client, describeProblem } from "./client.ts";
+import { Client, describeProblem, urlsOf } from "./client.ts";
 import {
   addingCommand,
   ClusterClient,
@@ -213,13 +213,14 @@ export async function clusterAdd({ options, terminal }: Invocation): Promise<num
       `Node ${nodeId} runs alone. Start it with a peer port first, on the same folder:\n` +
         "  rivulet start --peer 127.0.0.1:7490    (the same --data and --http as now)",
     );
-  if (options.url.startsWith("https:"))
+  const [asked] = urlsOf(options.url);
+  if (asked.startsWith("https:"))
     throw new Failure(
       "With --secure a node joins by invitation: rivulet cluster invite\n" +
-        `Otherwise start it with the --auth, --kafka, TLS and secret options of the others, and --join ${options.url}`,
+        `Otherwise start it with the --auth, --kafka, TLS and secret options of the others, and --join ${asked}`,
     );
   const region = nodes.find((node) => node.nodeId === nodeId)?.region ?? null;
-  const command = startCommand(nodes, options.url) + (region === null ? "" : ` --region ${region}`);
+  const command = startCommand(nodes, asked) + (region === null ? "" : ` --region ${region}`);
   if (options.json) await terminal.out(`${JSON.stringify({ command })}\n`);
   else {
     terminal.say("Start the new node with this, on its machine; it joins by itself:");

@@ -24,7 +24,15 @@ import {
 import { SecurityState, type SecurityData } from "./security-state.ts";
 import { collisionKey } from "../legal-topic-name.ts";
 import { changeConfigs, type ConfigValues } from "./topic-settings.ts";
-import { confirm, reassign, release, replace, replicasOf, type TopicState } from "./topic-state.ts";
+import {
+  confirm,
+  nodesLeaving,
+  reassign,
+  release,
+  replace,
+  replicasOf,
+  type TopicState,
+} from "./topic-state.ts";
 import { refuseMirrored, refuseRevision } from "./topic-owner.ts";
 
 export type { NodeState } from "./node-registry.ts";
@@ -103,6 +111,8 @@ export class ClusterState {
   #unsettled = 0;
   /** By node id. Invariant: the sum over all assignments. */
   #loads = new Map<number, NodeLoad>();
+  /** By node id. Invariant: the partitions that want no replica there, and have one that has not left yet. */
+  #leaving = new Map<number, number>();
   #security = new SecurityState();
   #placementDefaults: ConfigValues = {};
   #rebalancePaused = false;
@@ -172,6 +182,10 @@ export class ClusterState {
   /** Wanted replicas on a node. */
   load(nodeId: number): NodeLoad {
     return this.#loads.get(nodeId) ?? noLoad;
+  }
+  /** Wanted replicas on a node, and those that it keeps until their moves end. */
+  replicasOn(nodeId: number): number {
+    return this.load(nodeId).replicas + (this.#leaving.get(nodeId) ?? 0);
   }
   topic(name: string): TopicState | null {
     return this.#byName.get(name) ?? null;
@@ -520,6 +534,8 @@ export class ClusterState {
         if (load.replicas === 0) this.#loads.delete(nodeId);
         else this.#loads.set(nodeId, load);
       });
+      for (const nodeId of nodesLeaving(topic, partition))
+        this.#leaving.set(nodeId, (this.#leaving.get(nodeId) ?? 0) + sign);
     }
   }
 }

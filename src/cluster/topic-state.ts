@@ -90,6 +90,14 @@ export function withLeaving(topic: TopicState | null, partition: number): Assign
   return [...replicasOf(topic, partition), ...(topic?.moves.get(partition)?.removing ?? [])];
 }
 
+/** The ids of the nodes that have a replica only until the partition's move ends, each once. */
+export function nodesLeaving(topic: TopicState, partition: number): readonly number[] {
+  const removing = topic.moves.get(partition)?.removing ?? [];
+  if (removing.length === 0) return [];
+  const staying = replicasOf(topic, partition).map(({ nodeId }) => nodeId);
+  return [...new Set(removing.map(({ nodeId }) => nodeId))].filter((id) => !staying.includes(id));
+}
+
 /** The replicas that are wanted, or may be again: whoever finds one of them damaged must tell the controller. */
 export function mayStay(topic: TopicState | null, partition: number): Assignment {
   return [...replicasOf(topic, partition), ...(topic?.moves.get(partition)?.retained ?? [])];

@@ -281,6 +281,24 @@ test("a slow spare that the next majority does not need holds up no removal", as
   await cluster.eventually("the removals", () => controller.state.nodes.size === 3, 30_000);
 });
 
+test("a replica that waits for a dead target still counts on its node", async () => {
+  const cluster = await BrokerCluster.of(4);
+  const { topics, controller, cluster: verbs } = cluster.node(1).broker;
+  must(await cluster.until(topics.create({ name: "t", replicas: [[1, 2, 4]] })));
+  const end = controller.onChange(({ kind }) => {
+    if (kind !== "topicChanged") return;
+    end();
+    cluster.node(3).crash();
+  });
+  must(await cluster.until(verbs.setMaintenance(4, "drain")));
+  await cluster.world.run(5_000);
+  const counts = () => verbs.nodes().map(({ replicas }) => replicas);
+  expect(counts()).toEqual([1, 1, 1, 1]);
+  await cluster.until(cluster.node(3).start());
+  await cluster.eventually("the move's end", () => controller.state.unsettled === 0);
+  expect(counts()).toEqual([1, 1, 1, 0]);
+});
+
 test("a drain whose only target dies on the way is given up, and says why", async () => {
   const cluster = await BrokerCluster.of(4, { settings: { "cluster.node.absent.ms": "10000" } });
   const { topics, controller, cluster: verbs } = cluster.node(1).broker;

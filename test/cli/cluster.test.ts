@@ -262,6 +262,12 @@ describe("cluster add", () => {
     expect((await runLine(`cluster status --url ${url}`)).out).not.toContain("no region");
   });
 
+  test("gives --join one URL, though --url has several", async () => {
+    const { url } = openDoor({ nodes: [node(1, { http: null })] });
+    const { out } = await runLine(`cluster add --url ${url},http://127.0.0.1:1`);
+    expect(out).toEndWith(` --join ${url}\n`);
+  });
+
   test("leaves places for a node on another machine", async () => {
     const nodes = [node(1, { http: "http://n1.example:7480", peer: "n1.example:7490" })];
     const { url } = openDoor({ nodes });
