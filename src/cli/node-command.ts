@@ -4,6 +4,7 @@
 // one shell only, so a value is let in only when no shell needs it quoted.
 
 import { spawn } from "node:child_process";
+import process from "node:process";
 import { parseAddress } from "../address.ts";
 import type { NodeRow } from "./cluster-answers.ts";
 import { Failure } from "./failure.ts";
@@ -32,7 +33,11 @@ export function commandFor(template: string, node: NodeRow): string {
 /** Runs it in a shell, with this process's input, and both outputs on standard error. Resolves with how it failed, for a
  *  person; null: it did not. */
 export function runInShell(command: string, timeoutMs: number): Promise<string | null> {
-  const child = spawn(command, { shell: true, stdio: [0, 2, 2], timeout: timeoutMs });
+  // Deno leaves copies of descriptors that are given by number open in the child: a node started so would hold our pipe for ever.
+  const child =
+    "Deno" in globalThis && process.platform !== "win32"
+      ? spawn(`exec >&2; ${command}`, { shell: true, stdio: "inherit", timeout: timeoutMs })
+      : spawn(command, { shell: true, stdio: [0, 2, 2], timeout: timeoutMs });
   return new Promise((resolve) => {
     child.once("error", ({ message }) => resolve(`did not start: ${message}`));
     child.once("exit", (code, signal) => {
