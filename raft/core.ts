@@ -60,7 +60,7 @@ export class Core<P> {
   /** Ticks since the last election timeout, or (follower) since the leader was heard. */
   electionElapsed = 0;
   heartbeatElapsed = 0;
-  /** In [electionTicks, 2 * electionTicks), drawn anew at each change of role. */
+  /** In [electionTicks, 2 * electionTicks), drawn anew at each change of role, and when it gives way to a rival. */
   randomizedElectionTicks = 0;
   /** Candidates refused for their priority since a leader was last heard. */
   priorityRefusals = 0;

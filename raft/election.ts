@@ -75,8 +75,7 @@ function reset<P>(core: Core<P>, term: number): void {
   core.lead = 0;
   core.electionElapsed = 0;
   core.heartbeatElapsed = 0;
-  const { electionTicks } = core.settings;
-  core.randomizedElectionTicks = electionTicks + core.random.below(electionTicks);
+  drawTimeout(core);
   core.leadTransferee = 0;
   core.tracker.votes.clear();
   core.tracker.resetProgress(core.log.lastIndex(), core.id);
@@ -84,6 +83,11 @@ function reset<P>(core: Core<P>, term: number): void {
   core.commitMax = null;
   core.uncommittedBytes = 0;
   core.reads.reset();
+}
+
+function drawTimeout<P>(core: Core<P>): void {
+  const { electionTicks } = core.settings;
+  core.randomizedElectionTicks = electionTicks + core.random.below(electionTicks);
 }
 
 /** Starts an election if this node may win one. Not while a committed change of configuration is still to be applied:
@@ -199,7 +203,7 @@ export function handleVote<P>(core: Core<P>, message: Message<P>): void {
     if (pre) response.context = core.termsToSkip;
     if (pre) tellCommitted(core, response);
     core.sendAsIs(response);
-    if (comesSecond(core, message)) core.tracker.recordVote(message.from, false);
+    if (comesSecond(core, message)) giveWay(core, message.from);
     if (!pre) {
       core.electionElapsed = 0;
       core.vote = message.from;
@@ -218,6 +222,12 @@ export function handleVote<P>(core: Core<P>, message: Message<P>): void {
  *  So the one with the higher id does without the other's pre-vote, in this round alone. etcd has no such rule. */
 function comesSecond<P>(core: Core<P>, { type, from, context }: Message<P>): boolean {
   return core.role === "preCandidate" && type === "MsgPreVote" && context === 0 && from < core.id;
+}
+
+/** The other may be unable to win. Were their timeouts equal, the two would cross in every round, and nobody would ever lead. */
+function giveWay<P>(core: Core<P>, to: NodeId): void {
+  core.tracker.recordVote(to, false);
+  drawTimeout(core);
 }
 
 /** A refusal travels with what is known to be committed, both ways (as in raft-rs). Without it a log can be stuck for

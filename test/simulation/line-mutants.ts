@@ -122,4 +122,11 @@ export const lineMutants: readonly Mutant[] = [
     replace: "false",
     test: "test/raft/golden.test.ts",
   },
+  {
+    id: "who gives way keeps its timeout",
+    file: "raft/election.ts",
+    find: "recordVote(to, false);\n  drawTimeout(core);",
+    replace: "recordVote(to, false);",
+    test: "test/raft/giving-way.test.ts",
+  },
 ];
