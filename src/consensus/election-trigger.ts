@@ -12,12 +12,14 @@
 // Promise: no campaign of a node that should not lead, nor of one that hears no quorum of nodes; a campaign that is no
 // longer wanted when its time has come is left out. Left to others: elections (raft/election.ts).
 
-import type { RawNode } from "../../raft/index.ts";
+import type { Message, RawNode } from "../../raft/index.ts";
 import type { Applier } from "./applier.ts";
 import { campaignSpreadMs, campaignRank } from "./liveness/election-throttle.ts";
 import { ElectionBackoff } from "./election-backoff.ts";
 import { nodeOf } from "./identity.ts";
 import { withMargin } from "./liveness/round-trips.ts";
+import type { Payload } from "./payload.ts";
+import { keptMs } from "./pending-vote-requests.ts";
 import type { RaftDriver } from "./raft-driver.ts";
 import type { Configurations } from "./configurations.ts";
 import { isQuorum, votersOf } from "./configuration.ts";
@@ -73,6 +75,8 @@ export class ElectionTrigger {
   #overTerm = 0;
   /** Its rank while the liveness lets it wait for its turn: whoever else campaigned meanwhile would split the votes. */
   #paced: number | null = null;
+  /** The last pre-vote that came while a leader was known here, and until when it is worth an answer, monotonic ms. */
+  #early: { readonly message: Message<Payload>; readonly until: number } | null = null;
   #offered = noOffer;
   /** The read that it last waited for as the leader, in which term, for how long, and how long it may. */
   #stalled = { read: 0, term: 0, ticks: 0, ticksMax: stalledTicksMax };
@@ -135,6 +139,21 @@ export class ElectionTrigger {
     driver.guarded(() => node.forgetLeader());
     changed();
     return core.promotable() ? this.#pace(former) : null;
+  }
+
+  /** The core has heard the message. It ignores a pre-vote while it believes in its leader, and the voter nearest to a lost leader
+   *  misses it first. That one would ask again only at the core's timeout, and with the longest log it refuses all others. */
+  heard({ core }: RawNode<unknown>, message: Message<Payload>): void {
+    if (message.type !== "MsgPreVote" || core.lead === 0) return;
+    this.#early = { message, until: this.#parts.context.world.monotonic() + keptMs };
+  }
+
+  /** Its leader is gone: the pre-vote that came a moment too soon, once; null: none did. */
+  takeEarlyRequest(): Message<Payload> | null {
+    const early = this.#early;
+    this.#early = null;
+    const isFresh = early !== null && early.until >= this.#parts.context.world.monotonic();
+    return isFresh ? early.message : null;
   }
 
   /** A node is heard again, or silent: the replica's rank where it knows no leader and hears a quorum; null: nothing follows.

@@ -289,6 +289,7 @@ export class HostedReplica implements Replica, LivenessListener {
     const accused = accusation(node, message);
     if (accused !== null && !this.#membership.forgives(node, message, accused)) return;
     this.#driver.step(message);
+    this.#elections.heard(node, message);
     if (this.#damage !== null) this.#elections.standIn.heard(node, message);
     this.#context.changed(this);
   }
@@ -332,6 +333,8 @@ export class HostedReplica implements Replica, LivenessListener {
     if (!this.#takesPart) this.#roles.ledBy(0, this.role.term);
     const rank = this.#elections.leaderGone();
     if (this.#driver.node !== null) this.#roles.follow(this.#driver.node);
+    const early = this.#elections.takeEarlyRequest();
+    if (early !== null) this.receive(early);
     return rank;
   }
 

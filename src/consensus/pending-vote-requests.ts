@@ -11,7 +11,7 @@ import type { Message } from "../../raft/types.ts";
 import type { Payload } from "./payload.ts";
 
 /** Its sender has asked again by then, or given up, ms. */
-const keptMs = 1_000;
+export const keptMs = 1_000;
 /** Replicas; one more, and all are forgotten. */
 const keptMax = 1_000;
 

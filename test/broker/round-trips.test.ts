@@ -60,6 +60,17 @@ test("the nearest voter takes over at the first try, also while writers wait at 
   expect(partitions.map((one) => cluster.leaderOf("t", one)?.nodeId)).toEqual([3, 3, 3, 3]);
 });
 
+test("the nearest voter takes over though it asks before the other has missed the leader", async () => {
+  const cluster = await spread([20, 160, 40]);
+  // Node 3 never gets these, so it cannot win.
+  cluster.network.clog(1, 3);
+  const writes = partitions.map((partition) => cluster.append(1, "t", ["v"], { partition }));
+  await cluster.until(Promise.all(writes));
+  cluster.node(1).crash();
+  await cluster.world.run(500);
+  expect(partitions.map((one) => cluster.leaderOf("t", one)?.nodeId)).toEqual([2, 2, 2, 2]);
+});
+
 test("nodes that are 1.2 s apart keep their leaders and take writes", async () => {
   const cluster = await spread([1_200, 1_200, 1_200]);
   await cluster.world.run(15_000);

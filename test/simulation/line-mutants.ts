@@ -129,4 +129,11 @@ export const lineMutants: readonly Mutant[] = [
     replace: "recordVote(to, false);",
     test: "test/raft/giving-way.test.ts",
   },
+  {
+    id: "a pre-vote that came too soon is never answered",
+    file: "src/consensus/hosted-replica.ts",
+    find: "if (early !== null) this.receive(early);",
+    replace: "",
+    test: "test/broker/round-trips.test.ts",
+  },
 ];
