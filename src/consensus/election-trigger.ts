@@ -75,6 +75,8 @@ export class ElectionTrigger {
   #overTerm = 0;
   /** Its rank while the liveness lets it wait for its turn: whoever else campaigned meanwhile would split the votes. */
   #paced: number | null = null;
+  /** The node of the leader that it has lost, until its turn has come; 0: none. */
+  #former = 0;
   /** The last pre-vote that came while a leader was known here, and until when it is worth an answer, monotonic ms. */
   #early: { readonly message: Message<Payload>; readonly until: number } | null = null;
   #offered = noOffer;
@@ -135,10 +137,10 @@ export class ElectionTrigger {
     const { core } = node;
     if (core.role !== "follower") return null;
     this.#overTerm = core.term;
-    const former = nodeOf(core.lead);
+    this.#former = nodeOf(core.lead);
     driver.guarded(() => node.forgetLeader());
     changed();
-    return core.promotable() ? this.#pace(former) : null;
+    return core.promotable() ? this.#pace() : null;
   }
 
   /** The core has heard the message. It ignores a pre-vote while it believes in its leader, and the voter nearest to a lost leader
@@ -156,17 +158,17 @@ export class ElectionTrigger {
     return isFresh ? early.message : null;
   }
 
-  /** A node is heard again, or silent: the replica's rank where it knows no leader and hears a quorum; null: nothing follows.
-   *  One that waits keeps its rank, as it keeps its time: that was given by who is near the former leader. */
+  /** A node is heard again, or silent: the replica's rank where it knows no leader and hears a quorum; null: nothing follows. */
   nodeHeard(): number | null {
     const { node } = this.#parts.driver;
     if (node === null || !isAsking(node) || !node.core.promotable()) return null;
-    return this.#hearsQuorum(node) ? (this.#paced ?? this.#pace()) : null;
+    return this.#hearsQuorum(node) ? this.#pace() : null;
   }
 
   due(): void {
     const { driver, context } = this.#parts;
     this.#paced = null;
+    this.#former = 0;
     const { node } = driver;
     if (node === null || !isAsking(node) || !this.#hearsQuorum(node)) return;
     this.#campaignedAt = context.world.monotonic();
@@ -266,12 +268,12 @@ export class ElectionTrigger {
     return liveness !== null && hasQuorum(node, (nodeId) => liveness.live(nodeId));
   }
 
-  /** Leaders stand near their writers, so the voters near the former leader's node come first; 0: there was none. */
-  #pace(former = 0): number | null {
+  /** Leaders stand near their writers, so the voters near the former leader's node come first. */
+  #pace(): number | null {
     const { logId, raftId } = this.#parts;
     const left = this.#left();
     if (!left.includes(raftId)) return (this.#paced = null);
-    const near = this.#nearest(left, former);
+    const near = this.#nearest(left, this.#former);
     const far = left.filter((id) => !near.includes(id));
     return (this.#paced = near.includes(raftId)
       ? campaignRank(logId, raftId, near)

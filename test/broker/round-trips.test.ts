@@ -109,3 +109,15 @@ test("far nodes miss a leader at the same moment, so the first candidate wins", 
     expect([2, 3]).toContain(cluster.leaderOf("t")!.nodeId);
   }
 }, 60_000);
+
+test("when both nodes of a region go, the first candidate does not wait for the second of them", async () => {
+  const regions = ["eu", "eu", "us", "us", "ap"];
+  const roundTripMs = { "eu us": 200, "eu ap": 80, "us ap": 250 };
+  const cluster = await BrokerCluster.of(5, { regions, roundTripMs });
+  const replicas = partitions.map(() => [1, 2, 3, 4, 5]);
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas })));
+  await cluster.world.run(5_000);
+  for (const nodeId of [1, 2]) cluster.node(nodeId).crash();
+  await cluster.world.run(1_000);
+  expect(partitions.map((one) => cluster.leaderOf("t", one)?.nodeId)).toEqual([5, 5, 5, 5]);
+});

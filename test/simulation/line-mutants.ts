@@ -109,10 +109,10 @@ export const lineMutants: readonly Mutant[] = [
     test: "test/broker/late-copies.test.ts",
   },
   {
-    id: "a voter that waits for its turn is ranked anew",
+    id: "a voter that waits for its turn forgets who is near the former leader",
     file: "src/consensus/election-trigger.ts",
-    find: "(this.#paced ?? this.#pace())",
-    replace: "this.#pace()",
+    find: "return core.promotable() ? this.#pace() : null;",
+    replace: "const rank = core.promotable() ? this.#pace() : null; this.#former = 0; return rank;",
     test: "test/broker/round-trips.test.ts",
   },
   {
@@ -134,6 +134,13 @@ export const lineMutants: readonly Mutant[] = [
     file: "src/consensus/hosted-replica.ts",
     find: "if (early !== null) this.receive(early);",
     replace: "",
+    test: "test/broker/round-trips.test.ts",
+  },
+  {
+    id: "a voter keeps its time when those before it are gone",
+    file: "src/consensus/liveness/election-throttle.ts",
+    find: "(this.#slotOf.get(waiting) ?? Infinity) <= slot",
+    replace: "this.#slotOf.has(waiting)",
     test: "test/broker/round-trips.test.ts",
   },
 ];

@@ -63,8 +63,8 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "any voter campaigns first",
     file: "src/consensus/election-trigger.ts",
-    find: "this.#pace(former)",
-    replace: "this.#pace()",
+    find: "this.#former = nodeOf(core.lead);",
+    replace: "",
     test: "test/broker/round-trips.test.ts",
   },
   {

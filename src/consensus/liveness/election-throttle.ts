@@ -50,13 +50,14 @@ export class ElectionThrottle<T> {
     return this.#slotOf.size;
   }
 
-  /** Waits for its turn; one that waits already keeps its time. `among`: replicas that lost their leaders together. */
+  /** Waits for its turn; one that waits already gets the earlier time. `among`: replicas that lost their leaders together. */
   add(waiting: T, nowMs: number, { rank, among }: { rank: number; among: number }): void {
-    if (this.#slotOf.has(waiting)) return;
     const electionsMs = among * electionMs;
     const spreadMs = Math.max(this.#stepMs(), electionsMs);
     const jitterMs = Math.max(campaignJitterMs, electionsMs);
     const slot = Math.ceil((nowMs + rank * spreadMs + this.#random() * jitterMs) / slotMs);
+    if ((this.#slotOf.get(waiting) ?? Infinity) <= slot) return;
+    this.cancel(waiting);
     this.#slotOf.set(waiting, slot);
     let slots = this.#slots.get(slot);
     if (slots === undefined) {

@@ -77,7 +77,7 @@ describe("campaigns", () => {
           draw = next;
           if (kind === "add") {
             pace.add(n, now, { rank: 0, among: 1 });
-            if (!model.has(n)) model.set(n, now + draw * campaignJitterMs);
+            model.set(n, Math.min(model.get(n) ?? Infinity, now + draw * campaignJitterMs));
           } else if (kind === "cancel") {
             pace.cancel(n);
             model.delete(n);
