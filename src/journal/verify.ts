@@ -120,6 +120,7 @@ class Verification {
     this.#verifyComplete();
     for (const one of this.#sealedDamage)
       this.#damage.push(sealedDamage(segmentPath(one.file), one));
+    this.#verifyCuts(copies);
     for (const file of copies) {
       this.#verifyCopy(file.name);
       done(file);
@@ -237,6 +238,22 @@ class Verification {
     for (const { replica, logId, state } of logs.filter((log) => !hasState(log))) {
       const detail = `its saved state at entry ${state!.index} is missing or incomplete`;
       this.#damage.push({ file: segmentsName, replica, logId, ...noRecords, detail });
+    }
+  }
+
+  /** A log that is cut beyond its state needs a copy. Whether that is whole, #verifyCopy() tells. */
+  #verifyCuts(copies: readonly FoundFile[]): void {
+    const byReplica = Map.groupBy(
+      copies.map(({ name }) => copyOfName(name)!),
+      ({ replica }) => replica,
+    );
+    for (const log of this.#table?.logs.values() ?? []) {
+      const { replica, logId, snapshotIndex } = log;
+      const indexMin = firstWholeIndex(log) - 1;
+      const hasCopy = byReplica.get(replica)?.some(({ index }) => isOfUse(log, index)) === true;
+      if (snapshotIndex >= indexMin || hasCopy) continue;
+      const detail = `its saved state at entry ${indexMin} or later is lost, and has no copy`;
+      this.#damage.push({ file: "wal-*", replica, logId, ...noRecords, detail });
     }
   }
 

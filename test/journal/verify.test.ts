@@ -13,7 +13,7 @@ import { recover } from "../../src/journal/recovery.ts";
 import { openSqlite } from "../../src/journal/sqlite.ts";
 import { verifyFolder } from "../../src/journal/verify.ts";
 import { walName } from "../../src/journal/wal.ts";
-import { logIndex } from "../../src/quantities.ts";
+import { logIndex, offset, term } from "../../src/quantities.ts";
 import { runArgs } from "../cli/memory-terminal.ts";
 import { entriesFrom, flatFile, rowsOf } from "./flat-file.ts";
 import { FolderJournal, until } from "./folder-journal.ts";
@@ -78,6 +78,25 @@ test("verify reads the copy of a state: a bad one is damage where the state is l
   flipIn(flat);
   expect(verifyFolder(data.path)).toMatchObject({ damage: [{ file: flat }, { file: copy }] });
 }, 60_000);
+
+test("verify names a log that is cut beyond its state, unless it has a copy", async () => {
+  using data = mkdtempDisposableSync(join(tmpdir(), "rivulet-verify-"));
+  await using bench = new FolderJournal({}, join(data.path, "journal"));
+  const journal = await bench.open();
+  // As a salvage leaves it that breaks off before it has given the state up.
+  const reset = { index: logIndex(3), prevTerm: term(1), offset: offset(2) };
+  const replica = bench.create("a/0");
+  await journal.enqueue({ replica, reset });
+  await journal.close();
+  const detail = "its saved state at entry 2 or later is lost, and has no copy";
+  expect(verifyFolder(data.path)).toMatchObject({ damage: [{ logId: "a/0", detail }] });
+
+  const { stateCopies } = await bench.open();
+  await stateCopies.noteLost(replica);
+  await stateCopies.giveUp(replica);
+  await bench.journal.close();
+  expect(verifyFolder(data.path)).toMatchObject({ damage: [] });
+});
 
 test.each([
   ["is gone", (file: string) => rmSync(file)],
