@@ -20,6 +20,7 @@ import { Controller, type ControllerAccess } from "../cluster/controller.ts";
 import { withLastResort, type MetadataCopy } from "../cluster/damaged-metadata.ts";
 import { registerNode } from "../cluster/register-node.ts";
 import { StrandedRecords, type LossOutlet } from "../cluster/stranded-records.ts";
+import { Leaderships } from "../cluster/leaderships.ts";
 import { LevelRise } from "../cluster/level-rise.ts";
 import { MemberService } from "../cluster/member-service.ts";
 import { Planner } from "../cluster/planner.ts";
@@ -429,11 +430,13 @@ function servicesOf(
   const transactions = transactionVerbs({ ...of, world, admin, levels: host.levels });
   const reads = new ReadSurvey({ world, controller, calls, nodeId });
   const room = new WaitRoom(options.waitersMax ?? limits.waitersMax);
+  const leaderships = new Leaderships(needs);
   return {
     room,
     reads,
+    leaderships,
     plannerView: new PlannerView(controller, calls, nodeId),
-    rebalancer: new Rebalancer(needs),
+    rebalancer: new Rebalancer({ ...needs, leaderships }),
     admin,
     transactions,
     producing: new Producing({ ...needs, regions, topics, shutdown, transactions, schemas }),
@@ -447,7 +450,7 @@ function servicesOf(
 /** What brings about the level and the placement that the metadata wants; a node alone has nothing to move. */
 function moversOf(
   needs: BuildNeeds,
-  { reads, rebalancer, plannerView }: ReturnType<typeof servicesOf>,
+  { reads, leaderships, rebalancer, plannerView }: ReturnType<typeof servicesOf>,
 ) {
   const { world, controller, host, journal, nodeId, logs, quarantine, isRecovering } = needs;
   const rise = new LevelRise({ world, controller, clock: host.clock });
@@ -463,8 +466,7 @@ function moversOf(
     tripMs: (from, to) => host.tripBetween(from, to),
   });
   plannerView.planner = planner;
-  const reconciler = new Reconciler(reconciled);
-  rebalancer.reports.leaderships = reconciler.leaderships;
+  const reconciler = new Reconciler({ ...reconciled, leaderships });
   return [rise, reads, quarantine, planner, reconciler, new WriterFollowing(needs)];
 }
 

@@ -101,9 +101,13 @@ export class Leaderships {
     this.#closed = true;
   }
 
-  /** Until the new leaders have found out who is behind: so long they tell every replica as in sync. */
-  get isHandingOver(): boolean {
-    return this.#moving || this.#parts.world.monotonic() < this.#gaveAt + limits.newLeaderDoubtMs;
+  /** Logs that are led here and that another node could lead. 1 at least until the new leaders have found out who is behind: so long
+   *  they tell every replica as in sync. */
+  transferable(): number {
+    const { world, controller, host } = this.#parts;
+    const led = [...host.led()].filter((one) => deputiesOf(one, controller.state).length > 0);
+    const isInDoubt = this.#moving || world.monotonic() < this.#gaveAt + limits.newLeaderDoubtMs;
+    return Math.max(led.length, isInDoubt ? 1 : 0);
   }
 
   /** Cost: a few look-ups a log that is led here. */

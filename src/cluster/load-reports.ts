@@ -9,7 +9,7 @@ import type { Calls } from "../transport/calls.ts";
 import type { World } from "../world.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
 import { JsonCall } from "./json-call.ts";
-import { deputiesOf } from "./leaderships.ts";
+import type { Leaderships } from "./leaderships.ts";
 
 /** An entry counts like so many bytes, on top of its own: many small writes cost more than one large. */
 const entryBytes = 4_096;
@@ -30,7 +30,7 @@ export interface LoadReport {
   readonly load: number;
   /** Of its process, for whatever purpose; 100 is one core. Left out: not measured yet, or by an older program. */
   readonly cpuPercent?: number;
-  /** Logs that it leads and that another node could lead; 1 at least while it is handing over. */
+  /** As Leaderships.transferable() counts them. */
   readonly transferable: number;
   /** By load: 100 at most. */
   readonly busiest: Ranking;
@@ -44,6 +44,7 @@ export interface LoadReportsParts {
   readonly host: ReplicaHost;
   readonly journal: Journal;
   readonly calls: Calls;
+  readonly leaderships: Leaderships;
   readonly nodeId: number;
 }
 
@@ -55,8 +56,6 @@ interface Sample {
 }
 
 export class LoadReports {
-  /** Set once the reconciler is there. */
-  leaderships = { isHandingOver: false };
   readonly #parts: LoadReportsParts;
   readonly #call: JsonCall<LoadReport>;
   /** By log id, of the partitions led here. */
@@ -85,7 +84,7 @@ export class LoadReports {
   }
 
   #report(): LoadReport {
-    const { journal, host, controller, nodeId } = this.#parts;
+    const { journal, leaderships, nodeId } = this.#parts;
     const sizes = [...journal.replicas()]
       .filter(({ logId }) => logId !== controllerLogId)
       .map(({ logId, replica }) => [logId, journal.liveBytes(replica)] as const);
@@ -93,7 +92,6 @@ export class LoadReports {
     const loads = [...this.#samples].map(
       ([logId, { load }]) => [logId, Math.round(load ?? 0)] as const,
     );
-    const led = [...host.led()].filter((one) => deputiesOf(one, controller.state).length > 0);
     const space = journal.metrics();
     const percent = this.#cpu?.percent;
     return {
@@ -102,7 +100,7 @@ export class LoadReports {
       bytes: sumOf(sizes),
       capacityBytes: Math.min(space["used_bytes"] + space["free_bytes"], Number.MAX_SAFE_INTEGER),
       load: sumOf(loads),
-      transferable: Math.max(led.length, this.leaderships.isHandingOver ? 1 : 0),
+      transferable: leaderships.transferable(),
       busiest: topOf(loads, listedMax),
       largest: topOf(sizes, Math.max(listedMax, sizes.length / 10)),
     };

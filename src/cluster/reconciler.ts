@@ -23,7 +23,7 @@ import { initialMembersOf, isGone, logIdOf, movesIn, partitionOf } from "./initi
 import type { Change, TopicChange } from "./cluster-state.ts";
 import type { Assignment, Command } from "./commands.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
-import { Leaderships } from "./leaderships.ts";
+import type { Leaderships } from "./leaderships.ts";
 import { downMs } from "./planner.ts";
 import {
   allOf,
@@ -81,6 +81,8 @@ export interface ReconcilerParts {
   readonly host: ReplicaHost;
   readonly journal: Journal;
   readonly logs: OwnedLogs;
+  /** Ticked and closed here. */
+  readonly leaderships: Leaderships;
   readonly nodeId: number;
   /** Partition logs of which the journal found damaged rows on this node's disk when it opened. */
   readonly damaged?: Iterable<string>;
@@ -104,7 +106,6 @@ interface Moving {
 
 export class Reconciler {
   readonly #parts: ReconcilerParts;
-  readonly leaderships: Leaderships;
   readonly #scrub: LeaderScrub;
   /** Logs to look at. */
   readonly #waiting = new Set<string>();
@@ -138,7 +139,6 @@ export class Reconciler {
   constructor(parts: ReconcilerParts) {
     this.#parts = parts;
     this.#startedAt = parts.world.monotonic();
-    this.leaderships = new Leaderships(parts);
     this.#scrub = new LeaderScrub(parts);
     const { controller } = parts;
     this.#ends.push(
@@ -167,7 +167,7 @@ export class Reconciler {
       reconciler_changes_total: changes,
       reconciler_changes_refused_total: changesRefused,
       reconciler_replicas_removed_total: replicasRemoved,
-      reconciler_leaderships_moved_total: this.leaderships.moved,
+      reconciler_leaderships_moved_total: this.#parts.leaderships.moved,
     };
   }
 
@@ -207,7 +207,7 @@ export class Reconciler {
     this.#closed = true;
     this.#tick?.cancel();
     this.#search?.cancel();
-    this.leaderships.close();
+    this.#parts.leaderships.close();
     for (const end of this.#ends.splice(0)) end();
   }
 
@@ -542,7 +542,7 @@ export class Reconciler {
       if (this.#isGone(logId)) this.#look(logId);
       else this.#blocked.delete(logId);
     if (controller.leads) this.#look(controllerLogId);
-    this.leaderships.tick();
+    this.#parts.leaderships.tick();
     const pauseMs = moving || this.#blocked.size > 0 ? tickMs.moving : tickMs.atRest;
     this.#tick = world.setTimer(pauseMs, () => this.#onTick());
   }

@@ -15,6 +15,7 @@ import { place } from "../../src/cluster/placement.ts";
 import { PeerList } from "../../src/cluster/peer-list.ts";
 import { refreshMetadata } from "../../src/cluster/refresh-metadata.ts";
 import { settingsOrFault } from "../../src/cluster/broker-settings.ts";
+import { Leaderships } from "../../src/cluster/leaderships.ts";
 import { Planner } from "../../src/cluster/planner.ts";
 import { Reconciler, type OwnedLogs } from "../../src/cluster/reconciler.ts";
 import { Levels, thisProgram, type Program } from "../../src/levels.ts";
@@ -146,7 +147,8 @@ export class MemoryNode extends VirtualNode<Life> implements OwnedLogs {
       .filter((replica) => replica.damage.length > 0)
       .map(({ logId }) => logId);
     const logs = { logs: this, damaged: damaged.filter((one) => one !== "controller") };
-    const reconciler = new Reconciler({ world, controller, host, journal, nodeId, ...logs });
+    const known = { world, controller, host, journal, nodeId };
+    const reconciler = new Reconciler({ ...known, ...logs, leaderships: new Leaderships(known) });
     const members = new MemberService({
       world,
       journal: process.journal,

@@ -25,8 +25,9 @@ test("a replica waits its turn again at the next move, also if it has led the la
     world,
     nodeId: 2,
     controller: { state, onChange: listen, onLeader: listen, isDeleted: () => false },
-    host: { onDamage: listen, logIds: none, led: none, peers: none, replica: () => replica },
+    host: { onDamage: listen, logIds: none, led: none, replica: () => replica },
     logs: { logIds: none, incarnationOf: () => 1, wake },
+    leaderships: { tick: none, close: none },
   };
   move([1, 2, 3], [1, 2, 4]);
   const reconciler = new Reconciler(parts as unknown as ReconcilerParts);
