@@ -183,7 +183,7 @@ function partitionsText(
   items: readonly PartitionRow[],
   { nodes, partitions }: ClusterAnswer,
 ): string {
-  const hidden = partitions > items.length ? `${partitions}, of which your key may describe ` : "";
+  const hidden = partitions > items.length ? `${partitions}, of which you may describe ` : "";
   if (hidden !== "" && items.length === 0) return `${hidden}none`;
   const down = new Set(nodes.flatMap(({ nodeId, state }) => (state === "down" ? nodeId : [])));
   const count = (what: string, is: (row: PartitionRow) => boolean): readonly string[] => {

@@ -74,7 +74,7 @@ export class RollingRestart {
     const unseen = partitions - (await this.#client.partitions("local")).total;
     if (unseen > 0)
       this.#call.terminal.say(
-        `Your key may not describe ${plural(unseen, "partition")}: replicas that are behind there are not waited for`,
+        `You may not describe ${plural(unseen, "partition")}: replicas that are behind there are not waited for`,
       );
   }
 

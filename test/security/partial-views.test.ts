@@ -20,16 +20,16 @@ const as = async (name: string) => ({
 
 test("cluster status does not call partitions led that it was not shown", async () => {
   const { out } = await runLine("cluster status", await as("ops"));
-  expect(out).toMatch(/^partitions {2}\d+, of which your key may describe none$/m);
+  expect(out).toMatch(/^partitions {2}\d+, of which you may describe none$/m);
   expect((await runLine("cluster status", await as("wide"))).out).toMatch(
-    /^partitions {2}\d+, of which your key may describe 2, all led$/m,
+    /^partitions {2}\d+, of which you may describe 2, all led$/m,
   );
 });
 
 test("a rolling restart says where it cannot see who is behind", async () => {
   const args = ["cluster", "upgrade", "--each", "true", "--wait", "1", "--allow-outage"];
   const { err } = await runArgs(args, { ...(await as("ops")), onPause: () => Bun.sleep(1) });
-  expect(err).toMatch(/^Your key may not describe \d+ partitions/);
+  expect(err).toMatch(/^You may not describe \d+ partitions/);
 });
 
 test("a group's lag is not none where its topics are not shown", async () => {
@@ -60,7 +60,7 @@ test("a caller without a key is told of a part too, and a super user of all", as
   await shop.allow("ANONYMOUS", "describe", "cluster", "kafka-cluster");
   await shop.allow("ANONYMOUS", "describe", "topic", "orders");
   const env = { RIVULET_URL: shop.url };
-  expect((await runLine("cluster status", { env })).out).toMatch(/may describe 2, all led$/m);
+  expect((await runLine("cluster status", { env })).out).toMatch(/you may describe 2, all led$/m);
   expect((await runLine("cluster placement", { env })).out).toContain("topic that you may see");
   const { out } = await runLine("cluster placement", {
     env: { ...env, RIVULET_TOKEN: shop.admin },
