@@ -42,7 +42,9 @@ export interface GroupMemory {
 export interface Session {
   /** When the member spoke last; monotonic, ms. */
   readonly heardAt: number;
-  /** Of a consumer group's member: it has named its present assignment as what it owns ... */
+  /** Of a consumer group's member: the epoch that it spoke in then; ... */
+  spokenEpoch?: number;
+  /** ... whether it has named its present assignment as what it owns ... */
   isAcknowledged?: boolean;
   /** ... and what it was given since it last said what it owns. */
   untaken?: OwnedPartitions;

@@ -61,6 +61,30 @@ test.each([2, 3])("a member in epoch %d may miss many epochs, and a move", (hear
   expect(beat(club, "ana", heard)).toMatchObject({ memberEpoch: 7, assignment: owned(0, 1, 2, 3) });
 });
 
+test.each([1, 2])("an overtaken heartbeat frees no partition (step %d)", (missed) => {
+  const club = afterLostAnswer();
+  const late = { memberId: "ana", memberEpoch: 2, owned: owned(0, 1) };
+  if (missed > 1) {
+    join(club, "cleo");
+    leave(club, "cleo");
+  }
+  const { memberEpoch } = club.now("consumerHeartbeat", late);
+  beat(club, "ana", memberEpoch, { owned: owned(0, 1, 2, 3) });
+  const ben = join(club, "ben");
+  club.ask("consumerHeartbeat", late);
+  expect(beat(club, "ben", ben.memberEpoch).assignment ?? []).toEqual([]);
+  expect(beat(club, "ana", memberEpoch)).toMatchObject({ memberEpoch, assignment: owned(0, 1) });
+});
+
+test("an overtaken heartbeat brings no former subscription back", () => {
+  const club = afterLostAnswer();
+  beat(club, "ana", 3, { owned: owned(0, 1, 2, 3) });
+  beat(club, "ana", 3, { topics: [] });
+  club.ask("consumerHeartbeat", { memberId: "ana", memberEpoch: 2, topics: ["orders"] });
+  club.trial.pass(1_000);
+  expect(beat(club, "ana", 3, { owned: [] }).assignment).toEqual([]);
+});
+
 test("a member that joined anew is fenced in the epochs of its former life", () => {
   const club = afterLostAnswer();
   join(club, "ben");

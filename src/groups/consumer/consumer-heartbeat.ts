@@ -76,7 +76,7 @@ export function consumerHeartbeat(
 ): AnswerOf<"consumerHeartbeat"> {
   const { groupId, memberId, memberEpoch, owned } = request;
   const found =
-    memberEpoch === epochs.join ? joining(turn, group, request) : speaking(group, request);
+    memberEpoch === epochs.join ? joining(turn, group, request) : speaking(turn, group, request);
   if ("ok" in found) return found;
   const metadata = updated(found.metadata, request);
   const pattern = metadata.subscribedTopicRegex ?? "";
@@ -91,6 +91,7 @@ export function consumerHeartbeat(
   const timeoutMs = sessionMs(turn, groupId, after);
   turn.remind("session", groupId, memberId, timeoutMs);
   const session = turn.sessionOf(groupId, memberId)!;
+  session.spokenEpoch = memberEpoch;
   noteOwned(session, request, { before, after });
   const isTold = !session.isAcknowledged || mustTell(request, before);
   return {
@@ -327,14 +328,17 @@ export function memberOf(
   return member ?? notMember(groupId, memberId);
 }
 
-function speaking(group: ConsumerState, request: Heartbeat): MemberState | Refusal {
+function speaking(turn: Turn, group: ConsumerState, request: Heartbeat): MemberState | Refusal {
   const member = memberOf(group, request);
   if ("ok" in member) return member;
   const { memberEpoch: epoch, previousMemberEpoch: previous } = member.current;
   if (request.memberEpoch === epoch) return member;
   // Every answer since the epoch that it spoke in may have been lost. Kafka forgives one, but its members wait five times as long.
   const isBehind = previous > 0 && previous <= request.memberEpoch && request.memberEpoch < epoch;
-  if (isBehind && hasOnly(member, request.owned)) return member;
+  // Nobody waits for a heartbeat that was overtaken, and the member may have taken since what that one does not name.
+  const { spokenEpoch = 0 } = turn.sessionOf(request.groupId, request.memberId) ?? {};
+  const isOvertaken = request.memberEpoch < spokenEpoch;
+  if (isBehind && !isOvertaken && hasOnly(member, request.owned)) return member;
   const detail = `Member ${request.memberId} of group ${request.groupId} is in epoch ${epoch}, got ${request.memberEpoch}: it must give up its partitions and join again`;
   return refuse("fenced_member_epoch", detail);
 }
