@@ -7,6 +7,8 @@ test.each([1_200, 2_000])(
   async (flushMs) => {
     const cluster = await BrokerCluster.of(3);
     granted(await cluster.until(cluster.broker(1).topics.create({ name: "t" })));
+    // A door would ask the controller for a topic that its node does not know; append() does not.
+    await cluster.world.run(1_000);
     for (const node of cluster.nodes) {
       node.crash();
       node.diskMs.append = flushMs;

@@ -143,8 +143,10 @@ test.each(["runs on", "crashes"])(
     restore();
     if (how === "crashes") {
       node.start().catch(() => undefined);
-      await cluster.eventually("its quarantine", () => controller.state.nodes.get(3)?.quarantined);
-      await cluster.world.run(20);
+      const isQuarantined = () => controller.state.nodes.get(3)?.quarantined;
+      await cluster.eventually("its quarantine", isQuarantined);
+      await cluster.eventually("its new replica of the metadata", () => !isQuarantined());
+      await cluster.world.run(10);
       node.crash();
       node.said.length = 0;
     }
