@@ -1,8 +1,9 @@
 // The rounds in which a node looks after the tier of the partitions that it leads, and of deleted topics.
 //
-// Promise: one round at a time, one object a partition in each, and the next at once while there is more: a large backlog
-// does not starve the others. A step that fails stops no other, is logged, and is tried again. No append ever waits for any of it.
-// Objects are deleted beside the rounds: those of a large topic take hours, in which the disks would fill up.
+// Promise: a round puts each partition in line for the bucket that it uploads to, and waits for none: a bucket that hangs holds up only
+// its own line. A partition has one visit at a time, which uploads one object; with more to do it goes to the line's end, so that a large
+// backlog does not starve the others. A step that fails stops no other, is logged, and is tried again. No append ever waits for any of it.
+// Objects are deleted beside the visits: those of a large topic take hours, in which the disks would fill up.
 // Left to others: the steps (tier/partition-tiering.ts).
 
 import { placeOf } from "../cluster/initial-members.ts";
@@ -14,6 +15,7 @@ import { Fault, granted, type Refusal } from "../errors.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Partitions } from "../partition/partitions.ts";
 import { tieredEnd, type TierObject } from "../partition/tier-manifest.ts";
+import { Semaphore } from "../semaphore.ts";
 import { Buckets, type BucketsParts } from "../tier/buckets.ts";
 import { PartitionTiering, type TieringParts } from "../tier/partition-tiering.ts";
 import { TierReader } from "../tier/tier-reader.ts";
@@ -22,7 +24,7 @@ import { keepOf, type RetentionParts } from "./retention.ts";
 import type { BrokerTier } from "./tiering.ts";
 import type { Topic } from "./topics.ts";
 
-/** Each holds an object in memory, up to three times. */
+/** Of one line. Each holds an object in memory, up to three times. */
 const partitionsAtOnce = 4;
 /** Records that do not fill an object are uploaded at this age. */
 const uploadAfterMs = 24 * 3_600_000;
@@ -62,9 +64,12 @@ export class TierRounds {
   #isPurging = false;
   /** Logs whose sweep runs or waits, of whichever term. */
   readonly #sweeping = new Set<string>();
-  /** Logs with more to do. Only they are visited before the interval is over: others would get many small objects. */
+  /** By the region of the bucket; undefined: of topics that no bucket may hold. */
+  readonly #lines = new Map<string | undefined, Semaphore>();
+  /** Logs whose visit runs or waits. */
+  readonly #visiting = new Set<string>();
+  /** Logs with more to do. Only they are visited again before the next round: others would get many small objects. */
   readonly #backlog = new Set<string>();
-  #allVisitedAt = 0;
   /** Why the last question for the metadata got no answer; null: it got one. */
   #unanswered: Refusal | null = null;
   #failures = 0;
@@ -73,7 +78,7 @@ export class TierRounds {
 
   constructor(parts: RoundsParts) {
     this.#parts = parts;
-    this.#timer = parts.world.setTimer(parts.intervalMs, () => void this.#round());
+    this.#timer = parts.world.setTimer(parts.intervalMs, () => this.#round());
   }
 
   /** Cost: the objects of the partitions that are led here. */
@@ -108,36 +113,36 @@ export class TierRounds {
     this.#parts.buckets.close();
   }
 
-  async #round(): Promise<void> {
+  #round(): void {
     const { world, intervalMs, logs } = this.#parts;
-    const visitsAll =
-      this.#backlog.size === 0 || world.monotonic() - this.#allVisitedAt >= intervalMs;
-    if (visitsAll) this.#allVisitedAt = world.monotonic();
-    const wanted = this.#wanted(visitsAll ? logs.logIds() : [...this.#backlog]);
-    this.#backlog.clear();
-    const work = async (): Promise<void> => {
-      for (const { topic, logId } of wanted) await this.#attempt(() => this.#visit(topic, logId));
-    };
-    await Promise.all(Array.from({ length: partitionsAtOnce }, work));
-    if (visitsAll) void this.#purgeDeleted();
-    if (this.#isClosed) return;
-    this.#timer = world.setTimer(this.#backlog.size > 0 ? 0 : intervalMs, () => void this.#round());
+    this.#timer = world.setTimer(intervalMs, () => this.#round());
+    void this.#purgeDeleted();
+    for (const logId of logs.logIds()) if (!this.#visiting.has(logId)) void this.#lineUp(logId);
   }
 
-  /** The replicas here that are tiered, or were. */
-  *#wanted(
-    logIds: readonly string[],
-  ): Generator<{ readonly topic: Topic; readonly logId: string }> {
+  async #lineUp(logId: string): Promise<void> {
+    const topic = this.#topicOf(logId);
+    if (topic === null) return;
+    const region = this.#regionsFor(topic).at(0);
+    const line = this.#lines.get(region) ?? new Semaphore(partitionsAtOnce);
+    this.#lines.set(region, line);
+    this.#visiting.add(logId);
+    await line.run(() => this.#attempt(() => this.#visit(logId)));
+    this.#visiting.delete(logId);
+    if (this.#backlog.delete(logId)) void this.#lineUp(logId);
+  }
+
+  /** Null unless the replica here is tiered, or was. */
+  #topicOf(logId: string): Topic | null {
     const { topics, partitions } = this.#parts;
-    for (const logId of logIds) {
-      const topic = topics.byId(topicIdOf(logId));
-      const wasTiered = (partitions.opened(logId)?.manifest ?? null) !== null;
-      if (topic !== null && (wasTiered || topic.settings.tier.mode !== "off"))
-        yield { topic, logId };
-    }
+    const topic = topics.byId(topicIdOf(logId));
+    const wasTiered = (partitions.opened(logId)?.manifest ?? null) !== null;
+    return wasTiered || topic?.settings.tier.mode !== "off" ? topic : null;
   }
 
-  async #visit(topic: Topic, logId: string): Promise<void> {
+  async #visit(logId: string): Promise<void> {
+    const topic = this.#topicOf(logId);
+    if (topic === null) return;
     const partition = await this.#parts.logs.host(logId);
     if (partition === null) return;
     // After a start nobody leads a log until somebody wants it.
@@ -152,6 +157,7 @@ export class TierRounds {
       ? [
           () => this.#expire(topic, tiering),
           () => this.#upload(topic, tiering),
+          () => this.#move(topic, tiering),
           () => this.#evict(topic, tiering),
         ]
       : [() => this.#clear(topic, partition, tiering)];
@@ -188,24 +194,23 @@ export class TierRounds {
   async #upload(topic: Topic, tiering: PartitionTiering): Promise<void> {
     const { host, objectBytes } = this.#parts;
     const { mode, localMs, localBytes } = topic.settings.tier;
-    const regions = this.#regionsFor(topic);
+    const regions = this.#requireRegions(topic);
     const waiting = {
       timestampMin: host.clock.now() - Math.min(localMs ?? Infinity, uploadAfterMs),
       bytesMax: Math.min(localBytes ?? Infinity, objectBytes),
     };
     if (mode === "on" && (await tiering.upload(regions[0], waiting)))
       this.#backlog.add(tiering.logId);
-    await this.#move(topic, tiering);
   }
 
   /** This node's metadata may be from before placement.only was changed back, and all history would leave its region. */
   async #move(topic: Topic, tiering: PartitionTiering): Promise<void> {
-    const misplaced = () => this.#onlyOf(topic) && tiering.misplaced(this.#regionsFor(topic));
+    const misplaced = () => this.#onlyOf(topic) && tiering.misplaced(this.#requireRegions(topic));
     if (misplaced() === null) return;
     await this.#catchUp();
     const object = misplaced();
     if (object === null) return;
-    await tiering.move(object, this.#regionsFor(topic)[0]);
+    await tiering.move(object, this.#requireRegions(topic)[0]);
     this.#backlog.add(tiering.logId);
   }
 
@@ -248,14 +253,19 @@ export class TierRounds {
     granted(this.#unanswered ?? (await asked));
   }
 
-  /** Those whose buckets may hold the topic, the best first: this node's own, then the one for all. Throws where none may. */
+  /** Those whose buckets may hold the topic, the best first: this node's own, then the one for all. */
   #regionsFor(topic: Topic): readonly string[] {
     const { buckets, controller, nodeId } = this.#parts;
     const [own] = (controller.state.nodes.get(nodeId)?.region ?? "").split("/");
     const only = this.#onlyOf(topic);
-    const regions = [own, "", ...buckets.regions].filter(
+    return [own, "", ...buckets.regions].filter(
       (region) => buckets.regions.includes(region) && (only?.includes(region) ?? true),
     );
+  }
+
+  /** Throws where there is none. */
+  #requireRegions(topic: Topic): readonly string[] {
+    const regions = this.#regionsFor(topic);
     if (regions.length > 0) return regions;
     throw new Fault(
       "policy_violation",
@@ -274,8 +284,10 @@ export class TierRounds {
     for (const topicId of this.purged) if (!deleted.has(topicId)) this.purged.delete(topicId);
     if (this.#isPurging) return;
     this.#isPurging = true;
-    // A copy: a topic that is deleted from now on may have an upload under way.
-    for (const topicId of [...deleted.keys()].filter((one) => !this.purged.has(one)))
+    // A copy: a topic that is deleted from now on may have an upload under way too.
+    const due = new Set(deleted.keys()).difference(this.purged);
+    for (const logId of this.#visiting) due.delete(topicIdOf(logId));
+    for (const topicId of due)
       await this.#attempt(async () => {
         if (await buckets.sweep(topicId, () => this.#confirmDeleted(topicId)))
           this.purged.add(topicId);

@@ -40,9 +40,9 @@ import { contentOf, decodeIndex, type ObjectOrigin } from "./object-format.ts";
 
 /** Without a reason of its own a sweep looks so often for uploads that arrived after they were given up. */
 const sweepMs = 6 * 3_600_000;
-/** In one step: the node's next round waits for it, and one failed read undoes it. */
+/** In one step: other partitions wait for it, and one failed read undoes it. */
 const evictedObjectsMax = 8;
-/** The node's round waits for a commit too, and a leader whose followers' disks are full or hang keeps its term. */
+/** They wait for a commit too, and a leader whose followers' disks are full or hang keeps its term. */
 const commitMsMax = 10_000;
 
 export interface TieringParts {
@@ -70,6 +70,8 @@ export class PartitionTiering {
   #sweptAt = -Infinity;
   /** The stable end at which there was nothing to upload: each further try would commit an "open". */
   #idleEnd = 0;
+  /** Behind the object whose move was tried last: one that the store has lost must not keep the others where they are. */
+  #triedEnd = 0;
   #overdue: Fault | null = null;
 
   /** The partition's replica is ready. */
@@ -146,15 +148,17 @@ export class PartitionTiering {
     return object.bytes >= this.#parts.objectBytes;
   }
 
-  /** The oldest object that lies in none of the allowed regions. */
+  /** An object that lies in none of the allowed regions: each in turn, from the oldest on. */
   misplaced(allowed: readonly string[]): TierObject | null {
-    return this.#objects.find((one) => !isLost(one) && !allowed.includes(one.region)) ?? null;
+    const all = this.#objects.filter((one) => !isLost(one) && !allowed.includes(one.region));
+    return all.find(({ firstOffset }) => firstOffset >= this.#triedEnd) ?? all.at(0) ?? null;
   }
 
   /** Copies the object to that region's bucket. */
   async move(misplaced: TierObject, region: string): Promise<void> {
     const { buckets } = this.#parts;
     const { logId } = this.#partition;
+    this.#triedEnd = misplaced.nextOffset;
     const blocks = decodeIndex(await buckets.index(logId, misplaced));
     const log = new Uint8Array(misplaced.bytes);
     for (const block of blocks)

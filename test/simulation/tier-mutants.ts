@@ -5,6 +5,7 @@ import type { Mutant } from "./mutant-list.ts";
 const test = "test/tier/tier.test.ts";
 const lostWrites = "test/tier/lost-writes.test.ts";
 const slowSweeps = "test/tier/slow-sweeps.test.ts";
+const heldUp = "test/tier/held-up.test.ts";
 const wideReads = "test/tier/wide-reads.test.ts";
 const recovered = "test/tier/recovered.test.ts";
 
@@ -246,6 +247,20 @@ export const tierMutants: readonly Mutant[] = [
     find: " && tiering.overdue === null",
     replace: "",
     test: "test/tier/stuck-commits.test.ts",
+  },
+  {
+    id: "tier: all buckets share one line",
+    file: "src/broker/tier-rounds.ts",
+    find: "this.#regionsFor(topic).at(0)",
+    replace: '""',
+    test: heldUp,
+  },
+  {
+    id: "tier: a topic is purged beside its upload",
+    file: "src/broker/tier-rounds.ts",
+    find: "due.delete(topicIdOf(logId))",
+    replace: "",
+    test: heldUp,
   },
   {
     id: "tier: uploads wait for a sweep",

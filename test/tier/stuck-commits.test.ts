@@ -32,6 +32,7 @@ test.each([
     site.run(2_000);
     site.fill(5);
     site.untilEvicted();
+    site.run(10_000);
     expect(site.faults.at(-1)).toContain("has not committed");
     const [counted, proposed] = [failures(site), proposals.mock.calls.length];
     site.run(1_000);
