@@ -260,8 +260,10 @@ export class PartitionTiering {
     if (this.#objects.some(({ indexSum }) => indexSum === found?.indexSum)) return true;
     const batches = await buckets.download(this.logId, object);
     // The log may have the part that came, and lack the rest. Without an index, only a cut between two batches does not show.
-    const isCut = found === null ? !endsInBatch(batches) : batches.length < found.bytes;
-    return !isCut && (await this.#logHas(batches));
+    const end = endOf(batches);
+    // A cut shows in both numbers; one alone may be garbled in the index.
+    const isShort = found !== null && batches.length < found.bytes && end !== found.nextOffset;
+    return end !== null && !isShort && (await this.#logHas(batches));
   }
 
   /** The log start may pass a recovery's jump at once, and with it the offsets of lost records of any age. What cannot be read counts as young. */
@@ -457,7 +459,11 @@ export class PartitionTiering {
   }
 }
 
-const endsInBatch = (bytes: Uint8Array): boolean => [...eachBatch(bytes)].at(-1)?.ok === true;
+/** The offset behind the last batch; null: the bytes do not end with a whole one. */
+function endOf(bytes: Uint8Array): number | null {
+  const last = [...eachBatch(bytes)].at(-1);
+  return last?.ok === true ? nextOffsetAt(bytes, last.at) : null;
+}
 
 /** Without the holes at their end, if those make a jump. */
 function beforeLastJump(pages: readonly Uint8Array[]): readonly Uint8Array[] {

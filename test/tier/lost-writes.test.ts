@@ -1,6 +1,7 @@
 // A single node's disk loses the entry that named an object, when it has let go of that object's records already.
 
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { splitBatches } from "../../src/records/batch-layout.ts";
 import { visibleBatches } from "../../src/broker/visible-batches.ts";
 import { granted, refuse } from "../../src/errors.ts";
 import { entryKinds } from "../../src/journal/journal.ts";
@@ -240,10 +241,10 @@ test("in level 3 an earlier leader's object outlives the loss of the manifest's 
   expect([...site.eu.objects.keys()]).toEqual(expect.arrayContaining(keys));
 });
 
-test("an object is not judged by the part of it that a store gives", () => {
+test.each([0, 19])("an object is not judged by a part: one batch and %d bytes", (more) => {
   using site = uploaded();
   const [[key, bytes]] = site.eu.objects;
-  site.eu.objects.set(key, bytes.subarray(0, 100));
+  site.eu.objects.set(key, bytes.subarray(0, splitBatches(bytes)[0].length + more));
   site.eu.mode = "down";
   loseLastChange(site);
   site.alter({ "remote.log.copy.disable": "true" });
@@ -251,6 +252,22 @@ test("an object is not judged by the part of it that a store gives", () => {
   site.restartAll();
   site.until("it is named", () => site.faults.join().includes("may hold the last copy"));
   expect(site.eu.objects.has(key)).toBe(true);
+});
+
+test("an upload that was given up goes, though its garbled index says that it is longer", () => {
+  using site = new TieredSite(1, 1);
+  const put = site.eu.put.bind(site.eu);
+  site.eu.put = (key, bytes) => {
+    if (!key.endsWith(".index")) return put(key, bytes);
+    site.eu.put = put;
+    const index = Buffer.from(bytes).toString();
+    return put(key, Buffer.from(index.replace('"position":0', '"position":1')));
+  };
+  site.fill(1);
+  site.untilEvicted();
+  site.run(3_000);
+  expect(site.faults).toEqual([expect.stringContaining("reads back as other bytes")]);
+  expect(site.keys).toBe(2);
 });
 
 test.each([0, 100])("nor where the store cuts its index too, at %d bytes", (bytesMax) => {
