@@ -241,7 +241,9 @@ export class Machine {
     const { address: port, region, replaces } = this;
     const joining = this.hasJoin && joiningOf(this.#site.machines.filter((one) => one !== this));
     this.hasJoin = false;
-    const current = () => this.#currentStore();
+    // A start that is killed runs on up to its first timer, and must not get the disk of the next.
+    const former = this.#store;
+    const current = () => (world.alive ? this.#currentStore() : former);
     const memory = {
       get disk() {
         return current().disk;
