@@ -261,9 +261,11 @@ export class PartitionTiering {
     const batches = await buckets.download(this.logId, object);
     // The log may have the part that came, and lack the rest. Without an index, only a cut between two batches does not show.
     const end = endOf(batches);
-    // A cut shows in both numbers; one alone may be garbled in the index.
-    const isShort = found !== null && batches.length < found.bytes && end !== found.nextOffset;
-    return end !== null && !isShort && (await this.#logHas(batches));
+    if (end === null) return false;
+    // A cut shows in the bytes and in the offsets; one number alone may be garbled in the index.
+    const spansAll = baseOffsetAt(batches, 0) <= object.firstOffset && end === found?.nextOffset;
+    const isShort = found !== null && batches.length < found.bytes && !spansAll;
+    return !isShort && (await this.#logHas(batches));
   }
 
   /** The log start may pass a recovery's jump at once, and with it the offsets of lost records of any age. What cannot be read counts as young. */

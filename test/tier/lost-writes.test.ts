@@ -241,10 +241,14 @@ test("in level 3 an earlier leader's object outlives the loss of the manifest's 
   expect([...site.eu.objects.keys()]).toEqual(expect.arrayContaining(keys));
 });
 
-test.each([0, 19])("an object is not judged by a part: one batch and %d bytes", (more) => {
+test.each<[string, (batches: Uint8Array[]) => Uint8Array]>([
+  ["its first batch", ([first]) => first],
+  ["that and 19 bytes", ([first, second]) => Buffer.concat([first, second.subarray(0, 19)])],
+  ["its last batch", (batches) => batches.at(-1)!],
+])("an object is not judged by a part: %s", (_, partOf) => {
   using site = uploaded();
   const [[key, bytes]] = site.eu.objects;
-  site.eu.objects.set(key, bytes.subarray(0, splitBatches(bytes)[0].length + more));
+  site.eu.objects.set(key, partOf(splitBatches(bytes)));
   site.eu.mode = "down";
   loseLastChange(site);
   site.alter({ "remote.log.copy.disable": "true" });
