@@ -10,8 +10,8 @@ export interface CallRequest {
   readonly verb: string;
   /** Plain data for msgpackr. */
   readonly head: unknown;
-  /** Borrowed until the call settles; with `release` until that is called, once, which may be later: a node that answers
-   *  nothing takes nothing either. */
+  /** The transport's from now on; with `release` borrowed until that is called, once. That may be after the call has settled: a
+   *  node that answers nothing takes nothing either. */
   readonly body?: readonly Uint8Array[];
   readonly release?: () => void;
   /** Questions of one flow arrive in the order of call(). Left out: a short question may pass a long one. */

@@ -68,11 +68,6 @@ interface Outgoing {
   readonly to: number;
   readonly verb: string;
   readonly giveUp: (why: string) => void;
-  /** The transport has let go of the borrowed body. */
-  released: boolean;
-  /** How the call ended while its body was not released yet. */
-  ended: (() => void) | null;
-  settle(end: () => void): void;
   resolve(answer: CallAnswer): void;
   reject(fault: Fault): void;
 }
@@ -165,12 +160,7 @@ class LaneCalls implements RpcChannel {
       const id = this.#nextId++;
       const call = this.#begin(id, request, bytes, { resolve, reject });
       const message: CallMessage = { kind: "question", id, verb, headLength: head.length, time };
-      const release = (): void => {
-        request.release?.();
-        call.released = true;
-        call.ended?.();
-      };
-      const packet = { body: [head, ...body], release, flow: request.flow };
+      const packet = { body: [head, ...body], release: request.release, flow: request.flow };
       if (!this.#send(to, message, packet)) call.reject(this.#unsent(to, verb));
     });
   }
@@ -281,25 +271,24 @@ class LaneCalls implements RpcChannel {
       else giveUp(`an answer is wanted within ${Math.round(timeoutMs)} ms`);
     };
     let timer = this.#world.setTimer(timeoutMs, onTime);
+    const end = (): void => {
+      if (!this.#outgoing.delete(id)) return;
+      this.#outgoingBytes -= bytes;
+      timer.cancel();
+      unwatch?.();
+    };
     const call: Outgoing = {
       to,
       verb,
       giveUp,
-      released: request.body === undefined || request.release !== undefined,
-      ended: null,
-      settle: (end) => {
-        if (!this.#outgoing.delete(id)) return;
-        this.#outgoingBytes -= bytes;
-        timer.cancel();
-        unwatch?.();
-        // The body is borrowed until the call settles, and the transport may still be reading it.
-        if (call.released) end();
-        else call.ended = end;
+      resolve: (answer) => {
+        end();
+        promise.resolve(answer);
       },
-      resolve: (answer) => call.settle(() => promise.resolve(answer)),
       reject: (fault) => {
         this.#counts.calls_failed += 1;
-        call.settle(() => promise.reject(fault));
+        end();
+        promise.reject(fault);
       },
     };
     const unwatch = signal && this.#watch(signal, call);

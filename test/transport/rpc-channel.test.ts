@@ -233,20 +233,15 @@ describe("calls", () => {
     expect(held[0].signal.aborted).toBe(true);
   });
 
-  test("a borrowed body is let go of before the call settles", async () => {
+  test("a call whose body the transport still holds ends on time", async () => {
     const { network, world, a } = await pair();
     network.clog(1, 2);
+    const ends: unknown[] = [];
     const body = [new Uint8Array(10)];
-    let settled = false;
-    const call = outcome(a.call(ask("x", { body, timeoutMs: 100 }))).finally(() => {
-      settled = true;
-    });
-    world.advance(500);
+    void outcome(a.call(ask("x", { body, timeoutMs: 100 }))).then((end) => ends.push(end));
+    world.advance(150);
     await settle();
-    // The transport still holds it: who writes into the body now would send other bytes.
-    expect(settled).toBe(false);
-    network.reset(1, 2);
-    expect(await call).toBe("request_timed_out, side effects unknown");
+    expect(ends).toEqual(["request_timed_out, side effects unknown"]);
   });
 
   test("a node that falls silent keeps nobody waiting, whatever it holds; it is asked again once it is heard", async () => {
