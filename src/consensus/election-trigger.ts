@@ -79,6 +79,8 @@ export class ElectionTrigger {
   #former = 0;
   /** The last pre-vote that came while a leader was known here, and until when it is worth an answer, monotonic ms. */
   #early: { readonly message: Message<Payload>; readonly until: number } | null = null;
+  /** It grants that one, so its sender comes first, until its own turn has come: both would win their pre-votes, and split the votes. */
+  #isPreceded = false;
   #offered = noOffer;
   /** The read that it last waited for as the leader, in which term, for how long, and how long it may. */
   #stalled = { read: 0, term: 0, ticks: 0, ticksMax: stalledTicksMax };
@@ -138,6 +140,7 @@ export class ElectionTrigger {
     if (core.role !== "follower") return null;
     this.#overTerm = core.term;
     this.#former = nodeOf(core.lead);
+    this.#isPreceded = isWorthy(node, this.#freshRequest());
     driver.guarded(() => node.forgetLeader());
     changed();
     return core.promotable() ? this.#pace() : null;
@@ -152,10 +155,9 @@ export class ElectionTrigger {
 
   /** Its leader is gone: the pre-vote that came a moment too soon, once; null: none did. */
   takeEarlyRequest(): Message<Payload> | null {
-    const early = this.#early;
+    const message = this.#freshRequest();
     this.#early = null;
-    const isFresh = early !== null && early.until >= this.#parts.context.world.monotonic();
-    return isFresh ? early.message : null;
+    return message;
   }
 
   /** A node is heard again, or silent: the replica's rank where it knows no leader and hears a quorum; null: nothing follows. */
@@ -169,6 +171,7 @@ export class ElectionTrigger {
     const { driver, context } = this.#parts;
     this.#paced = null;
     this.#former = 0;
+    this.#isPreceded = false;
     const { node } = driver;
     if (node === null || !isAsking(node) || !this.#hearsQuorum(node)) return;
     this.#campaignedAt = context.world.monotonic();
@@ -219,6 +222,12 @@ export class ElectionTrigger {
     const isFirst = now - lastAt > failuresKeptMs;
     const waitsAnew = isFirst || (now >= dueAt && this.#handOverToAny() === "offered");
     this.#failures = { lastAt: now, dueAt: waitsAnew ? now + failingMs : dueAt };
+  }
+
+  #freshRequest(): Message<Payload> | null {
+    const early = this.#early;
+    const isFresh = early !== null && early.until >= this.#parts.context.world.monotonic();
+    return isFresh ? early.message : null;
   }
 
   #handOverToAny(): "offered" | "waits" {
@@ -275,9 +284,10 @@ export class ElectionTrigger {
     if (!left.includes(raftId)) return (this.#paced = null);
     const near = this.#nearest(left, this.#former);
     const far = left.filter((id) => !near.includes(id));
-    return (this.#paced = near.includes(raftId)
+    const rank = near.includes(raftId)
       ? campaignRank(logId, raftId, near)
-      : near.length + campaignRank(logId, raftId, far));
+      : near.length + campaignRank(logId, raftId, far);
+    return (this.#paced = this.#isPreceded ? rank + 1 : rank);
   }
 
   #nearest(voters: readonly number[], nodeId: number): readonly number[] {
@@ -361,6 +371,12 @@ export class ElectionTrigger {
 export function takeOver(node: RawNode<unknown>): void {
   node.forgetLeader();
   node.campaign();
+}
+
+/** The pre-vote's sender wants to lead, and has the term and the log for it. */
+function isWorthy({ core }: RawNode<unknown>, request: Message<Payload> | null): boolean {
+  if (request === null || request.context !== 0 || request.term <= core.term) return false;
+  return core.log.isUpToDate({ index: request.index, term: request.logTerm });
 }
 
 /** It knows no leader, and has not raised its term: asking once more costs the others nothing. */

@@ -121,3 +121,17 @@ test("when both nodes of a region go, the first candidate does not wait for the 
   await cluster.world.run(1_000);
   expect(partitions.map((one) => cluster.leaderOf("t", one)?.nodeId)).toEqual([5, 5, 5, 5]);
 });
+
+test("who grants a pre-vote that came too soon does not campaign against its sender", async () => {
+  const regions = ["eu", "us", "eu", "ap"];
+  const cluster = await BrokerCluster.of(4, { regions, roundTripMs: 100 });
+  const replicas = partitions.map(() => [1, 2, 3, 4]);
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas })));
+  await cluster.world.run(5_000);
+  // Node 2 misses the leader and asks; node 3 is nearer to it, and would come first.
+  cluster.network.cut(1, 2);
+  await cluster.world.run(1_700);
+  cluster.node(1).crash();
+  await cluster.world.run(600);
+  expect(partitions.map((one) => cluster.leaderOf("t", one)?.nodeId)).toEqual([2, 2, 2, 2]);
+});

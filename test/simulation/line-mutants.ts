@@ -143,4 +143,11 @@ export const lineMutants: readonly Mutant[] = [
     replace: "this.#slotOf.has(waiting)",
     test: "test/broker/round-trips.test.ts",
   },
+  {
+    id: "who grants a pre-vote that came too soon campaigns at once",
+    file: "src/consensus/election-trigger.ts",
+    find: "this.#isPreceded ? rank + 1 : rank",
+    replace: "rank",
+    test: "test/broker/round-trips.test.ts",
+  },
 ];
