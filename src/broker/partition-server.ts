@@ -218,7 +218,7 @@ export class PartitionServer {
         .appendAsVoter(
           { ...question, relayTo: undefined },
           { to, logId, timeoutMs },
-          { body: [body], release: () => undefined, flow: logId },
+          { body: [body], flow: logId },
         )
         .then((outcome) => ({ head: outcome }));
     return this.#led(logId).then((led) =>
