@@ -17,8 +17,9 @@ import { Bug, unreachable } from "../assert.ts";
 import { type ReplicaIdentity, topicIdOf } from "../consensus/identity.ts";
 import { flushMsMax } from "../consensus/liveness/node-health.ts";
 import type { Replica, ReplicaHost } from "../consensus/replica.ts";
+import type { Done } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
-import { sleep, type World, type Timer } from "../world.ts";
+import { sleep, within, type World, type Timer } from "../world.ts";
 import { initialMembersOf, isGone, logIdOf, movesIn, partitionOf } from "./initial-members.ts";
 import type { Change, TopicChange } from "./cluster-state.ts";
 import type { Assignment, Command } from "./commands.ts";
@@ -50,6 +51,8 @@ import {
 
 /** Logs that are changed at once by this node; the controller's may be one more. */
 const slotsMax = 8;
+/** A log gives up its slot when a commit takes longer: beside a full or hung disk a leader keeps its term, and commits nothing. */
+const commitMsMax = 3_000;
 const tickMs = { moving: 1_000, atRest: 5_000 } as const;
 /** How often a learner is looked at while it catches up ... */
 const lookMs = { first: 20, max: 500 } as const;
@@ -113,6 +116,8 @@ export class Reconciler {
    *  for that, while all that wait here may each spend `wakeMs` on an election that nobody can win. */
   readonly #leftHere = new Set<string>();
   readonly #busy = new Set<string>();
+  /** Those of them that wait for a commit without a slot. Behind it they stand in line again. */
+  readonly #stuck = new Set<string>();
   /** Since when a move, as it is now, has been seen without a leader, monotonic ms. */
   readonly #leaderless = new WeakMap<Reassignment, number>();
   /** Logs whose replica here has damaged rows: opened once, to see whether it takes part. */
@@ -265,7 +270,7 @@ export class Reconciler {
     if (this.#waiting.has(controllerLogId)) this.#begin(controllerLogId);
     for (const logIds of [this.#leftHere, this.#waiting])
       for (const logId of logIds) {
-        if (this.#busy.size >= slotsMax || this.#closed) return;
+        if (this.#busy.size - this.#stuck.size >= slotsMax || this.#closed) return;
         this.#begin(logId);
       }
   }
@@ -277,6 +282,7 @@ export class Reconciler {
     this.#busy.add(logId);
     void this.#work(logId).finally(() => {
       this.#busy.delete(logId);
+      this.#stuck.delete(logId);
       this.#pump();
     });
   }
@@ -332,7 +338,7 @@ export class Reconciler {
     let [floor, floorAt] = [replica.commitIndex, world.monotonic()];
     while (!this.#closed && replica.ready && world.monotonic() < end) {
       const goal = this.#goal(replica.logId);
-      if (goal === null) return;
+      if (goal === null || this.#stuck.has(replica.logId)) return;
       const { identity: self, members } = replica;
       const ofMove = goal.moving && this.#viewOf(goal.moving.move);
       const view = { ...goal, ...ofMove, self, members, progress: replica.progress(), floor };
@@ -446,7 +452,7 @@ export class Reconciler {
       case "change": {
         await this.#removalNotice(replica, step.target);
         this.#counters.changes += 1;
-        const changed = await replica.changeMembers(step.target);
+        const changed = await this.#committed(replica, replica.changeMembers(step.target));
         if (!changed.ok) this.#counters.changesRefused += 1;
         return changed.ok;
       }
@@ -503,7 +509,16 @@ export class Reconciler {
     };
     const news = confirm(topic, command);
     if (news === null || "ok" in news) return;
-    if ((await replica.confirmMembers()).ok) await this.#parts.controller.submit(command);
+    const confirmed = await this.#committed(replica, replica.confirmMembers());
+    if (confirmed.ok) await this.#parts.controller.submit(command);
+  }
+
+  async #committed({ logId }: Replica, commit: Promise<Done>): Promise<Done> {
+    const done = await within(this.#parts.world, commitMsMax, commit);
+    if (done !== undefined) return done;
+    this.#stuck.add(logId);
+    this.#look(logId);
+    return await commit;
   }
 
   /** Somebody must lead a log that shall change; the first of its replicas that can is the first to try. */

@@ -1,0 +1,53 @@
+// A partition whose follower's disk is full or hangs keeps its leader, and commits nothing. Rounds that serve many must go on.
+
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { partitionOfKey, transactionsTopic } from "../../src/broker/coordinators.ts";
+import { granted, refuse } from "../../src/errors.ts";
+import { beginTransaction } from "../mirror/sites.ts";
+import { BrokerCluster } from "./broker-cluster.ts";
+
+setDefaultTimeout(120_000);
+
+test("moves that cannot be committed hold up no other, and go on when they can", async () => {
+  const cluster = await BrokerCluster.of(4);
+  const { topics, controller, cluster: verbs } = cluster.node(1).broker;
+  const move = async (topic: string, partition: number) =>
+    granted((await cluster.until(verbs.reassign([{ topic, partition, nodes: [1, 3] }])))[0]);
+  const stuck = Array.from({ length: 10 }, () => [1, 4]);
+  granted(await cluster.until(topics.create({ name: "stuck", replicas: stuck })));
+  granted(await cluster.until(topics.create({ name: "t", replicas: [[1, 2]] })));
+  granted(await cluster.until(cluster.append(1, "t", ["a"])));
+  for (const partition of stuck.keys())
+    granted(await cluster.until(cluster.append(1, "stuck", ["a"], { partition })));
+  const { disk } = cluster.node(4).store;
+  disk.capacityBytes = disk.usedBytes();
+  for (const partition of stuck.keys()) await move("stuck", partition);
+  await move("t", 0);
+  await cluster.world.run(10_000);
+  expect(controller.state.topic("t")!.moves.get(0)!.settled).toBe(true);
+  expect(controller.state.unsettled).toBe(stuck.length);
+
+  disk.capacityBytes = Number.MAX_SAFE_INTEGER;
+  await cluster.eventually("all moves", () => controller.state.unsettled === 0);
+});
+
+test("a marker that cannot be committed at its coordinator's node keeps no other from being sent again", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const wish = { transactionalId: "x", timeoutMs: 4_000, current: null };
+  granted(await cluster.until(cluster.broker(1).transactions.init(wish)));
+  const states = cluster.node(1).broker.internals.topics.byName(transactionsTopic)!;
+  const { nodeId, broker } = cluster.leaderOf(transactionsTopic, partitionOfKey(states, "x"))!;
+  const [full, other] = cluster.nodes.filter((node) => node.nodeId !== nodeId);
+  const replicas = [full, other].map((node) => [nodeId, node.nodeId]);
+  granted(await cluster.until(broker.topics.create({ name: "t", replicas })));
+  const { end } = await cluster.until(beginTransaction(broker, "x", 1));
+  full.store.disk.capacityBytes = full.store.disk.usedBytes();
+  const healthy = broker.internals.topics.byName("t")!.log(1)!;
+  using asked = spyOn(healthy, "atLeader");
+  asked.mockResolvedValueOnce(refuse("not_leader_or_follower", "It holds an election"));
+  await cluster.until(end("commit"));
+  await cluster.world.run(1_000);
+  expect(healthy.bounds().lastStableOffset).toBe(0);
+  await cluster.world.run(5_000);
+  expect(healthy.bounds().lastStableOffset).toBe(2);
+});
