@@ -4,7 +4,8 @@
 //   here              | page 1 | page 2 | page 3 |       one is asked for while the one before is committed
 //
 // Promise: it remembers nothing that matters; the log's end is its position, and a page that does not begin there is dropped.
-// Two answers at most are in memory. Left to others: everything about topics (supervisor.ts).
+// Two answers at most are in memory. A log that cannot commit holds up the others once, until its append is late.
+// Left to others: everything about topics (supervisor.ts).
 
 import { verbs } from "../broker/partition-verbs.ts";
 import { isCompared, isMirrored } from "../cluster/topic-owner.ts";
@@ -15,8 +16,8 @@ import { isSameRecord, lastIn } from "./fingerprints.ts";
 import type { Link } from "./ownership.ts";
 import { appendPage, type CopyTarget } from "./pages.ts";
 import { pollMs, positionsMax, type Page, type Position } from "./protocol.ts";
-import { logOf, mapBounded, topicsOf } from "./site.ts";
-import { Stalls } from "./stalls.ts";
+import { inTime, logOf, mapBounded, topicsOf } from "./site.ts";
+import { Stalls, type Place } from "./stalls.ts";
 
 type Pull = CopyTarget & { readonly topicId: string; readonly position: Omit<Position, "sample"> };
 
@@ -31,6 +32,8 @@ export class Puller {
   readonly #samples = new WeakMap<Pull["log"], { end: number; sample: Promise<Sample | null> }>();
   /** Where logs will end once the last answer is appended. */
   readonly #comingEnds = new Map<Pull["log"], number>();
+  /** Logs whose last append was not committed in time, with what it said. */
+  readonly #late = new WeakMap<Pull["log"], string>();
   readonly #stalls: Stalls;
   #appended: Promise<unknown> = Promise.resolve();
   #rounds = 0;
@@ -86,6 +89,7 @@ export class Puller {
       void log.admits("here")!.finally(() => this.#resting.delete(log.logId));
       return null;
     }
+    if (this.#isStuck(log, { topicId: topic.topicId, partition })) return null;
     const { originId, history } = topic.owner!;
     const { epoch, clusterId } = history.at(-1)!;
     const offset = this.#comingEnds.get(log) ?? log.bounds().logEndOffset;
@@ -99,6 +103,15 @@ export class Puller {
       topicId: topic.topicId,
       position: { topic: topic.name, partition, offset, originId, epoch, clusterId, regions },
     };
+  }
+
+  /** Its leader keeps its term beside a full or hung disk, and each further page would cost all others the same wait. */
+  #isStuck(log: Pull["log"], place: Place): boolean {
+    const [detail, replica] = [this.#late.get(log), log.here?.replica];
+    if (detail === undefined || replica === undefined) return false;
+    if (replica.commitIndex >= replica.lastIndex) this.#late.delete(log);
+    else this.#stalls.failed({ ...place, offset: replica.highWatermark, detail });
+    return this.#late.has(log);
   }
 
   /** Without one where the log cannot be read just now: a tier that is down must not stop the copying. */
@@ -115,16 +128,19 @@ export class Puller {
     const { topic, partition } = pull.position;
     if (page.problem !== null) return this.#rest(pull, page.problem);
     const place = { topicId: pull.topicId, partition };
+    if (this.#isStuck(log, place)) return;
     if (page.nextOffset === offset) this.#stalls.passed(place);
     if (page.nextOffset <= offset || log.bounds().logEndOffset !== offset) return;
     this.#expect(log, page, sample);
     try {
       await this.#checkFollows(pull, page, sample);
-      granted(await log.atLeader(verbs.setSeal, { epoch, sealed: true }));
-      await appendPage(this.#link, pull, page);
+      granted(await inTime(this.#link, log.atLeader(verbs.setSeal, { epoch, sealed: true })));
+      await inTime(this.#link, appendPage(this.#link, pull, page));
       this.#stalls.passed(place);
     } catch (thrown) {
       this.#samples.delete(log);
+      if (thrown instanceof Fault && thrown.code === "request_timed_out")
+        this.#late.set(log, thrown.message);
       throw thrown;
     } finally {
       this.#comingEnds.delete(log);

@@ -12,7 +12,7 @@ import { Fault, granted } from "../errors.ts";
 import type { Seal } from "../partition/seal.ts";
 import { portions } from "../portions.ts";
 import type { Security } from "../security/security.ts";
-import type { World } from "../world.ts";
+import { within, type World } from "../world.ts";
 import type { Connect } from "./remote.ts";
 
 export interface MirrorParts {
@@ -31,6 +31,8 @@ export interface MirrorParts {
 }
 
 const atOnce = 32;
+/** Longer than a log waits for a leader elsewhere, whose refusal says more. */
+const commitMsMax = 11_000;
 
 /** A few at a time, and no more once its reader stops. */
 export async function* inOrder<T, R>(items: readonly T[], work: (item: T) => Promise<R>) {
@@ -106,6 +108,19 @@ export function logOf({ broker }: MirrorParts, topic: TopicState, partition: num
   );
 }
 
+/** The answer to a change of a log, or request_timed_out. A leader on this node would wait until it has a majority, and all other
+ *  topics with it. */
+export async function inTime<T>({ world }: MirrorParts, change: Promise<T>): Promise<T> {
+  const done = await within(
+    world,
+    commitMsMax,
+    change.then((answer) => ({ answer })),
+  );
+  if (done !== undefined) return done.answer;
+  const detail = "No majority of a partition's replicas has stored a change in time";
+  throw new Fault("request_timed_out", detail, { sideEffects: "unknown" });
+}
+
 /** Sets it in every partition. Their offsets (partition/seal.ts); null while a sealed one may still grow. */
 export async function setSeals(
   parts: MirrorParts,
@@ -113,7 +128,7 @@ export async function setSeals(
   seal: Seal,
 ): Promise<number[] | null> {
   const ends = await mapBounded([...topic.assignments.keys()], async (partition) =>
-    granted(await logOf(parts, topic, partition).atLeader(verbs.setSeal, seal)),
+    granted(await inTime(parts, logOf(parts, topic, partition).atLeader(verbs.setSeal, seal))),
   );
   return seal.sealed && ends.some(({ isFinal }) => !isFinal)
     ? null

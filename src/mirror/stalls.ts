@@ -10,7 +10,7 @@ import type { Link } from "./ownership.ts";
 import { changeRows, type MirrorParts } from "./site.ts";
 import { mirrorTable, stallTable, type Stall } from "./tables.ts";
 
-type Place = Pick<Stall, "topicId" | "partition">;
+export type Place = Pick<Stall, "topicId" | "partition">;
 
 const everyMs = { write: 5_000, newWords: 60_000 } as const;
 /** A partition that was not tried for so long is no longer this node's to copy. */
