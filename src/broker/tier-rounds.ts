@@ -205,6 +205,8 @@ export class TierRounds {
 
   /** This node's metadata may be from before placement.only was changed back, and all history would leave its region. */
   async #move(topic: Topic, tiering: PartitionTiering): Promise<void> {
+    // The upload has reported that.
+    if (this.#regionsFor(topic).length === 0) return;
     const misplaced = () => this.#onlyOf(topic) && tiering.misplaced(this.#requireRegions(topic));
     if (misplaced() === null) return;
     await this.#catchUp();

@@ -388,6 +388,10 @@ test("a new replica serves the tier, which it has not copied, and uploads to no 
     59,
     expect.stringContaining("placement.only"),
   ]);
+  const failures = () => newcomer.broker!.metrics()["tier_task_failures_total"];
+  const before = failures();
+  site.until("a round fails", () => failures() > before);
+  expect(failures()).toBe(before + 1);
   site.readAll();
 });
 
