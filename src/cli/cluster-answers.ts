@@ -178,9 +178,9 @@ export function nodeIdOf(text: string): number {
   throw new WrongUsage(`A node is named by its number (rivulet cluster status), got "${text}"`);
 }
 
-/** The command that adds a node. With certificates of one's own, `cluster invite` names the other. */
+/** The command that adds a node. HTTPS may be that of --secure, or of one's own certificates. */
 export const addingCommand = (url: string): string =>
-  `rivulet cluster ${url.startsWith("https:") ? "invite" : "add"}`;
+  `rivulet cluster ${url.startsWith("https:") ? "invite (without --secure: rivulet cluster add)" : "add"}`;
 
 /** A node that joins takes no option from the others. */
 export const nextNodeAdvice =

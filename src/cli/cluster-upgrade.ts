@@ -89,9 +89,9 @@ function planLines(order: readonly NodeRow[]): readonly string[] {
   return [
     "Restart one node after the other with the new version, in this order. Go on when rivulet cluster status shows",
     "that it is up and nobody is behind, or let --each COMMAND do it:",
-    ...order.map(({ nodeId, version, region, http }, i) => {
+    ...order.map(({ nodeId, state, version, region, http }, i) => {
       const where = [http, region].filter((text) => text !== null).join(", ");
-      return `  ${i + 1}. node ${nodeId}, now Rivulet ${version}${where === "" ? "" : ` (${where})`}`;
+      return `  ${i + 1}. node ${nodeId}${state === "down" ? ", DOWN" : ""}, now Rivulet ${version}${where === "" ? "" : ` (${where})`}`;
     }),
   ];
 }

@@ -23,7 +23,7 @@ import { isObject } from "../parsed-json.ts";
 import type { Invocation } from "./commands.ts";
 import { levelText } from "./cluster-upgrade.ts";
 import { Failure, WrongUsage } from "./failure.ts";
-import { obstacleLines, removalText } from "./maintenance.ts";
+import { downText, obstacleLines, removalText } from "./maintenance.ts";
 import { seenPart, tell } from "./outcome.ts";
 
 /** The node asks leaders that may be down: it answers within seconds. */
@@ -324,7 +324,8 @@ async function obstacleText(node: number, client: ClusterClient): Promise<string
       `Only if that majority is lost for good: rivulet cluster remove ${node} --force, then rivulet cluster recover`,
     );
   const left = "replicas" in status ? `, ${status.replicas} left` : "";
-  return lines.join("\n") || `The replicas of node ${node} are being moved${left} ...`;
+  const down = downText(cluster, [node]);
+  return lines.join("\n") || `The replicas of node ${node} are being moved${left} ...${down}`;
 }
 
 export async function clusterTransfer({

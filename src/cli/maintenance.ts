@@ -5,8 +5,9 @@ import type { Maintenance } from "../cluster/commands.ts";
 import type { RebalancePlan } from "../cluster/rebalancer.ts";
 import { regionOf } from "../cluster/regions.ts";
 import { isObject } from "../parsed-json.ts";
+import { systemWorld } from "../world.ts";
 import { Client, type Ask } from "./client.ts";
-import { nodeIdOf, partitionName, type ClusterAnswer } from "./cluster-answers.ts";
+import { ClusterClient, nodeIdOf, partitionName, type ClusterAnswer } from "./cluster-answers.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { byteText, tableLines, timeText } from "./format.ts";
@@ -23,13 +24,15 @@ export async function clusterDrain(call: Invocation): Promise<number> {
   const [name] = positionals;
   const nodeIds = await nodesNamed(new Client(options), name);
   let nodes = await askNodes(call, nodeIds, options.forRestart ? "restart" : "drain");
-  for (let before = -1; ; nodes = await askNodes(call, nodeIds)) {
+  const asker = new ClusterClient(options, { world: systemWorld, patienceMs: lookMs });
+  for (let before = -1, told = ""; ; nodes = await askNodes(call, nodeIds)) {
     const pending = pendingOf(nodes);
     // It gives up only at a second look: a node that has just started counts as silent for a moment.
     if (pending === 0 && (before === 0 || nodes.flatMap(faultsOf).length === 0)) break;
-    if (pending > 0 && pending !== before)
-      terminal.say(`Leaderships and replicas to move: ${pending} ...`);
-    before = pending;
+    const down = downText(await asker.cluster("local").catch(() => null), nodeIds);
+    const text = `Leaderships and replicas to move: ${pending} ...${down}`;
+    if (pending > 0 && text !== told) terminal.say(text);
+    [before, told] = [pending, text];
     await terminal.pause(lookMs);
   }
   const faults = nodes.flatMap(faultsOf);
@@ -114,6 +117,13 @@ function askNodes(
   };
   return Promise.all(nodeIds.map(ask));
 }
+
+/** Other nodes that are down: until one is absent, no obstacle names it. */
+export const downText = (cluster: ClusterAnswer | null, except: readonly number[]): string =>
+  (cluster?.nodes ?? [])
+    .filter(({ nodeId, state, absent }) => state === "down" && !absent && !except.includes(nodeId))
+    .map(({ nodeId }) => ` Node ${nodeId} is down: a move may wait for it`)
+    .join(".");
 
 const pendingOf = (nodes: readonly MaintenanceStatus[]): number =>
   nodes.reduce((sum, { pending }) => sum + pending, 0);

@@ -118,9 +118,10 @@ const isTold = ({ inSyncReplicas }: Partition): boolean => inSyncReplicas.length
 
 function partitionRow(one: Partition): readonly string[] {
   const offsets = isTold(one) ? [one.logStartOffset, one.highWatermark] : ["-", "-"];
-  return [one.partition, isTold(one) ? one.leader : "NONE", one.replicas.join(","), ...offsets].map(
-    String,
-  );
+  const leaving = one.inSyncReplicas.filter((nodeId) => !one.replicas.includes(nodeId));
+  const replicas =
+    one.replicas.join() + (leaving.length > 0 ? ` (leaving: ${leaving.join()})` : "");
+  return [one.partition, isTold(one) ? one.leader : "NONE", replicas, ...offsets].map(String);
 }
 
 /** Items of a list answer. */

@@ -1,6 +1,7 @@
 // rivulet cluster, against a door that answers what a test wants; and amounts as people read them.
 
 import { afterEach, describe, expect, test } from "bun:test";
+import { addingCommand } from "../../src/cli/cluster-answers.ts";
 import { byteText, timeText } from "../../src/cli/format.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { runLine } from "./memory-terminal.ts";
@@ -262,6 +263,10 @@ describe("cluster add", () => {
     expect((await runLine(`cluster status --url ${url}`)).out).not.toContain("no region");
   });
 
+  test("is advised on HTTPS too, which need not be that of --secure", () => {
+    expect(addingCommand("https://n1")).toMatch(/cluster invite.*without --secure.*cluster add/);
+  });
+
   test("gives --join one URL, though --url has several", async () => {
     const { url } = openDoor({ nodes: [node(1, { http: null })] });
     const { out } = await runLine(`cluster add --url ${url},http://127.0.0.1:1`);
@@ -295,7 +300,9 @@ describe("cluster remove", () => {
     expect((await runLine(`cluster remove 2 --url ${url}`)).code).toBe(0);
     drains = 1;
     const slow = await runLine(`cluster remove 1 --yes --url ${url}`);
-    expect(slow.err).toContain("The replicas of node 1 are being moved ...\nRemoved node 1.");
+    expect(slow.err).toContain(
+      "The replicas of node 1 are being moved ... Node 2 is down: a move may wait for it\nRemoved node 1.",
+    );
     expect((await runLine(`cluster remove 1 --force --url ${url}`)).code).toBe(0);
     expect(asked.map(({ line }) => line)).toEqual([
       "DELETE /v1/cluster/nodes/2",
@@ -320,6 +327,15 @@ describe("cluster remove", () => {
     const { url } = openDoor({ obstacles: [], replicas: 7 });
     drains = 1;
     expect((await runLine(`cluster remove 2 --yes --url ${url}`)).err).toContain(", 7 left ...");
+  });
+
+  test("names another node that is down, for which a move may wait", async () => {
+    const down = { state: "down" };
+    const nodes = [node(1), node(2, down), node(3, down), node(4, { ...down, absent: true })];
+    const { url } = openDoor({ nodes });
+    drains = 1;
+    const { err } = await runLine(`cluster remove 2 --url ${url}`);
+    expect(err).toContain("being moved ... Node 3 is down: a move may wait for it\n");
   });
 
   test("says, like the status, that a deletion waits for the node", async () => {
@@ -377,6 +393,12 @@ describe("cluster upgrade", () => {
     const { url } = openDoor({ nodes, leader: 1 });
     const { out } = await runLine(`cluster upgrade --plan --json --url ${url}`);
     expect(JSON.parse(out)).toEqual({ order: [4, 2, 3, 1] });
+  });
+
+  test("--plan marks a node that is down", async () => {
+    const { url } = openDoor({ nodes: [node(1), node(2, { state: "down" })] });
+    const { out } = await runLine(`cluster upgrade --plan --url ${url}`);
+    expect(out).toMatch(/node 2, DOWN, now.*\n.*node 1, now/);
   });
 
   test("--finish and --hold ask the node; what makes no sense together is refused", async () => {

@@ -165,7 +165,7 @@ function NodeCard({ node, rows, pointed, point }: NodeCardProps) {
       </h2>
       <p>
         leads <b>{exact(leads)}</b>
-        {/* `replicas` are those that it is to keep: it may still lead some that move away. */}
+        {/* An older node's `replicas` leave out those that move away, which it may still lead. */}
         {leads <= replicas && ` of ${exact(replicas)}`}
         {node.maintenance !== "none" && <span class="late">, drained</span>}
         {node.removing === true && <span class="late">, being removed</span>}
