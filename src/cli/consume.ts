@@ -7,6 +7,7 @@
 // the reader, so a slow pipe slows the tail instead of filling memory. What retention took is told, never skipped
 // silently.
 
+import { isUntrusted, reasonOf } from "../../edge/client/attempt.ts";
 import {
   connect,
   RivuletError,
@@ -23,7 +24,7 @@ import { climbingFault } from "../../edge/contract/climbing-path.ts";
 import { headerNames, mediaTypes } from "../../edge/contract/names.ts";
 import { parseZonedTime } from "../iso-time.ts";
 import { CursorWriter, readCursor } from "../records/cursor.ts";
-import { systemWorld } from "../world.ts";
+import { systemWorld, type Timer } from "../world.ts";
 import { word } from "../shell-word.ts";
 import { asCommand, describeProblem, segment, unreachable, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
@@ -95,7 +96,7 @@ class Interruptions {
   readonly #call: Invocation;
   readonly #giveUp: (fault: RivuletError) => void;
   #answered = false;
-  #told: string | null = null;
+  readonly #told = new Set<string>();
 
   constructor(call: Invocation, giveUp: (fault: RivuletError) => void) {
     this.#call = call;
@@ -105,20 +106,23 @@ class Interruptions {
   /** Records come, or may. */
   over(): void {
     this.#answered = true;
-    this.#told = null;
+    this.#told.clear();
   }
 
   failed(error: RivuletError): void {
     this.#answered ||= error.status !== 0;
     if (!this.#answered) return this.#giveUp(error);
     const [topic] = this.#call.positionals;
-    const reason = error.problem === null ? "connection" : error.code;
-    if (reason !== this.#told) this.#call.terminal.say(interruptionText(error, topic));
-    this.#told = reason;
+    const text = interruptionText(error, topic);
+    const reason = error.problem === null ? text : error.code;
+    if (!this.#told.has(reason)) this.#call.terminal.say(text);
+    this.#told.add(reason);
   }
 }
 
-function interruptionText({ code, problem }: RivuletError, topic: string): string {
+function interruptionText(error: RivuletError, topic: string): string {
+  const { code, problem, cause } = error;
+  if (isUntrusted(error)) return `A node is not trusted (${reasonOf(cause)}); trying again`;
   if (code === "unknown_topic_or_partition" && problem?.partitions === undefined)
     return `There is no topic ${topic} yet; waiting for it`;
   if (problem === null) return "The tail broke off; going on as soon as the node answers";
@@ -404,6 +408,10 @@ const idleMs = 3_000;
 const askEveryMs = 1_000;
 /** A member that lives is heard within so long: several heartbeats. */
 const silentMsMax = 20_000;
+/** A hand-over that takes longer is explained. */
+const handOverMs = 1_000;
+const handOverText =
+  "Waiting to commit and hand over. A second Ctrl-C or SIGTERM leaves at once: records may then come again";
 
 /** What is printed is committed, and Ctrl-C hands over. */
 async function followInGroup(client: Client, { call, printer, told }: Reading): Promise<number> {
@@ -432,6 +440,10 @@ async function followInGroup(client: Client, { call, printer, told }: Reading): 
   told.over();
   let askAt = 0;
   const interrupt = listenForInterrupt(systemWorld);
+  let late: Timer | undefined;
+  interrupt.signal.addEventListener("abort", () => {
+    late = systemWorld.setTimer(handOverMs, () => call.terminal.say(handOverText));
+  });
   const consumer = client.group(group ?? "").consume(positionals[0], {
     ...(from === null ? {} : { from }),
     ...(untilEnd ? { idleMs } : {}),
@@ -453,6 +465,7 @@ async function followInGroup(client: Client, { call, printer, told }: Reading): 
       }
     }
   } finally {
+    late?.cancel();
     interrupt.release();
   }
   if (!untilEnd || printer.done || interrupt.signal.aborted) return interrupt.exitCode() ?? 0;

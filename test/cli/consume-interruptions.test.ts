@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { runLine } from "./memory-terminal.ts";
 
 test("consume says once why a node refuses it for now", async () => {
@@ -61,4 +61,39 @@ test("consume --until-end reads to where `latest` stood, though that page tells 
     },
   });
   expect((await runLine(`consume t --until-end --url ${door.url.origin}`)).out).toContain("v2");
+}, 30_000);
+
+test("consume --group says why the first signal has not ended it", async () => {
+  const said = Promise.withResolvers<void>();
+  let polls = 0;
+  using door = Bun.serve({
+    port: 0,
+    hostname: "127.0.0.1",
+    async fetch({ url }) {
+      if (url.endsWith("/poll") && ++polls === 2) process.emit("SIGTERM");
+      if (url.endsWith("/leave")) await said.promise;
+      return Response.json({ items: [], next: null, token: "t", heartbeatMs: 3_000 });
+    },
+  });
+  const line = `consume t --group g --url ${door.url.origin}`;
+  expect(await runLine(line, { onSay: () => said.resolve() })).toMatchObject({
+    code: 143,
+    err: expect.stringContaining("A second Ctrl-C"),
+  });
+}, 10_000);
+
+test("consume names a certificate that is refused after the first contact", async () => {
+  const answers = [
+    Response.json({ items: [], next: null }),
+    new Error("connection refused"),
+    new Error("self signed certificate"),
+    Response.json({ status: 403, code: "forbidden", detail: "No" }, { status: 403 }),
+  ];
+  using sent = spyOn(globalThis, "fetch");
+  sent.mockImplementation(((url: string) => {
+    const answer = url.endsWith("/readyz") ? new Error("no") : answers.shift();
+    return answer instanceof Response ? Promise.resolve(answer) : Promise.reject(answer);
+  }) as typeof fetch);
+  const { err } = await runLine("consume t --group g --url https://n1.example");
+  expect(err).toMatch(/broke off.*\n.*self signed certificate.*trying again/);
 }, 30_000);
