@@ -116,7 +116,8 @@ export class Reconciler {
    *  for that, while all that wait here may each spend `wakeMs` on an election that nobody can win. */
   readonly #leftHere = new Set<string>();
   readonly #busy = new Set<string>();
-  /** Those of them that wait for a commit without a slot. Behind it they stand in line again. */
+  /** Those of them that wait for a commit without a slot. Behind it they count again, also beyond slotsMax: if they stood
+   *  in line, a slow disk would begin all moves before it ends one. */
   readonly #stuck = new Set<string>();
   /** Since when a move, as it is now, has been seen without a leader, monotonic ms. */
   readonly #leaderless = new WeakMap<Reassignment, number>();
@@ -282,7 +283,6 @@ export class Reconciler {
     this.#busy.add(logId);
     void this.#work(logId).finally(() => {
       this.#busy.delete(logId);
-      this.#stuck.delete(logId);
       this.#pump();
     });
   }
@@ -338,7 +338,7 @@ export class Reconciler {
     let [floor, floorAt] = [replica.commitIndex, world.monotonic()];
     while (!this.#closed && replica.ready && world.monotonic() < end) {
       const goal = this.#goal(replica.logId);
-      if (goal === null || this.#stuck.has(replica.logId)) return;
+      if (goal === null) return;
       const { identity: self, members } = replica;
       const ofMove = goal.moving && this.#viewOf(goal.moving.move);
       const view = { ...goal, ...ofMove, self, members, progress: replica.progress(), floor };
@@ -517,8 +517,8 @@ export class Reconciler {
     const done = await within(this.#parts.world, commitMsMax, commit);
     if (done !== undefined) return done;
     this.#stuck.add(logId);
-    this.#look(logId);
-    return await commit;
+    this.#pump();
+    return await commit.finally(() => this.#stuck.delete(logId));
   }
 
   /** Somebody must lead a log that shall change; the first of its replicas that can is the first to try. */

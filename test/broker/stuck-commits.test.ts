@@ -3,6 +3,7 @@
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { partitionOfKey, transactionsTopic } from "../../src/broker/coordinators.ts";
 import { granted, refuse } from "../../src/errors.ts";
+import { sleep } from "../../src/world.ts";
 import { beginTransaction } from "../mirror/sites.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 
@@ -29,6 +30,31 @@ test("moves that cannot be committed hold up no other, and go on when they can",
 
   disk.capacityBytes = Number.MAX_SAFE_INTEGER;
   await cluster.eventually("all moves", () => controller.state.unsettled === 0);
+});
+
+test("beside a disk that is only slow, moves end before all others have begun", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const { topics, controller, cluster: verbs } = cluster.node(1).broker;
+  const replicas = Array.from({ length: 40 }, () => [1, 2]);
+  granted(await cluster.until(topics.create({ name: "t", replicas })));
+  const partitions = [...replicas.keys()];
+  const written = partitions.map((partition) => cluster.append(1, "t", ["a"], { partition }));
+  (await cluster.until(Promise.all(written))).forEach(granted);
+  const { disk } = cluster.node(2).store;
+  const append = disk.append.bind(disk);
+  spyOn(disk, "append").mockImplementation((one) =>
+    sleep(cluster.world, 4_500).then(() => append(one)),
+  );
+  const moves = partitions.map((partition) => ({ topic: "t", partition, nodes: [1, 3] }));
+  (await cluster.until(verbs.reassign(moves))).forEach(granted);
+  let copiesMax = 0;
+  for (let seconds = 0; seconds < 120 && controller.state.unsettled > 0; seconds += 1) {
+    await cluster.world.run(1_000);
+    const copies = [...cluster.node(1).host.led()].filter((one) => one.members.learners.length > 0);
+    copiesMax = Math.max(copiesMax, copies.length);
+  }
+  expect(controller.state.unsettled).toBe(0);
+  expect(copiesMax).toBeLessThan(32);
 });
 
 test("a marker that cannot be committed at its coordinator's node keeps no other from being sent again", async () => {
