@@ -24,7 +24,15 @@ import { withTakeover } from "./history.ts";
 import { appendPage, readPages } from "./pages.ts";
 import type { SourceTopic } from "./protocol.ts";
 import type { Remote } from "./remote.ts";
-import { changeOwner, clusterIdOf, logOf, ownerOf, setSeals, type MirrorParts } from "./site.ts";
+import {
+  changeOwner,
+  clusterIdOf,
+  inTime,
+  logOf,
+  ownerOf,
+  setSeals,
+  type MirrorParts,
+} from "./site.ts";
 import type { Mirror } from "./tables.ts";
 import { tailsOf } from "./tails.ts";
 
@@ -129,10 +137,13 @@ async function keepTails(link: Link, topic: TopicState, tails: readonly Span[]):
           `Cannot keep the tail of ${topic.name}: ${page.problem}`,
         );
       const logStartOffset = Math.max(from, page.logStartOffset);
-      await appendPage(
+      const target = { log: logOf(link, kept, partition), epoch: 0, offset };
+      // An append that is late may still read the page.
+      const lent = held.move();
+      const appending = appendPage(link, target, { ...page, logStartOffset });
+      await inTime(
         link,
-        { log: logOf(link, kept, partition), epoch: 0, offset },
-        { ...page, logStartOffset },
+        appending.finally(() => lent.dispose()),
       );
       offset = page.nextOffset;
     }

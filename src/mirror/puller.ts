@@ -4,7 +4,7 @@
 //   here              | page 1 | page 2 | page 3 |       one is asked for while the one before is committed
 //
 // Promise: it remembers nothing that matters; the log's end is its position, and a page that does not begin there is dropped.
-// Two answers at most are in memory. A log that cannot commit holds up the others once, until its append is late.
+// Two answers at most are in memory, and a few whose pages are late (late-logs.ts): each of those has held up the others once.
 // Left to others: everything about topics (supervisor.ts).
 
 import { verbs } from "../broker/partition-verbs.ts";
@@ -13,6 +13,7 @@ import { replicasOf, type TopicState } from "../cluster/topic-state.ts";
 import { Fault, refusalOf, granted } from "../errors.ts";
 import { lacks, sampleBefore, sourceHasLost, type Sample } from "./divergence.ts";
 import { isSameRecord, lastIn } from "./fingerprints.ts";
+import { LateLogs } from "./late-logs.ts";
 import type { Link } from "./ownership.ts";
 import { appendPage, type CopyTarget } from "./pages.ts";
 import { pollMs, positionsMax, type Page, type Position } from "./protocol.ts";
@@ -32,11 +33,12 @@ export class Puller {
   readonly #samples = new WeakMap<Pull["log"], { end: number; sample: Promise<Sample | null> }>();
   /** Where logs will end once the last answer is appended. */
   readonly #comingEnds = new Map<Pull["log"], number>();
-  /** Logs whose last append was not committed in time, with what it said. */
-  readonly #late = new WeakMap<Pull["log"], string>();
+  readonly #late = new LateLogs();
   readonly #stalls: Stalls;
   #appended: Promise<unknown> = Promise.resolve();
   #rounds = 0;
+  /** The number of the one that is being appended. */
+  #answer = 0;
   #quietUntil = -Infinity;
 
   constructor(link: Link) {
@@ -48,6 +50,7 @@ export class Puller {
   async round(): Promise<number> {
     const link = this.#link;
     void this.#stalls.write();
+    this.#late.review();
     const led = topicsOf(link, link.mirror.name)
       .filter((topic) => isMirrored(topic) && isCompared(topic.owner!))
       .flatMap((topic) =>
@@ -65,6 +68,8 @@ export class Puller {
         throw thrown;
       });
       await this.#appended;
+      this.#answer += 1;
+      this.#late.review();
       this.#appended = Promise.all(
         pulls.map((pull, at) =>
           this.#append(pull, pages[at], positions[at].sample).catch((thrown) =>
@@ -105,13 +110,11 @@ export class Puller {
     };
   }
 
-  /** Its leader keeps its term beside a full or hung disk, and each further page would cost all others the same wait. */
   #isStuck(log: Pull["log"], place: Place): boolean {
-    const [detail, replica] = [this.#late.get(log), log.here?.replica];
-    if (detail === undefined || replica === undefined) return false;
-    if (replica.commitIndex >= replica.lastIndex) this.#late.delete(log);
-    else this.#stalls.failed({ ...place, offset: replica.highWatermark, detail });
-    return this.#late.has(log);
+    const detail = this.#late.reasonFor(log);
+    if (detail === undefined) return false;
+    this.#stalls.failed({ ...place, offset: log.bounds().highWatermark, detail });
+    return true;
   }
 
   /** Without one where the log cannot be read just now: a tier that is down must not stop the copying. */
@@ -140,7 +143,7 @@ export class Puller {
     } catch (thrown) {
       this.#samples.delete(log);
       if (thrown instanceof Fault && thrown.code === "request_timed_out")
-        this.#late.set(log, thrown.message);
+        this.#late.add(log, { detail: thrown.message, answer: this.#answer });
       throw thrown;
     } finally {
       this.#comingEnds.delete(log);

@@ -98,9 +98,8 @@ export class Supervisor {
     [this.#problems, this.#missing] = [[], []];
     const wanted = topicsOf(link, link.mirror.name).filter(({ owner }) => owner!.wanted !== null);
     if (wanted.length === 0) this.#footholds.clear();
-    for (const topic of wanted)
-      if (topic.owner!.wanted === "promote")
-        await this.#attempt(topic.name, () => takeOver(link, topic));
+    const promoted = wanted.filter(({ owner }) => owner!.wanted === "promote");
+    await mapBounded(promoted, (topic) => this.#attempt(topic.name, () => takeOver(link, topic)));
     await this.#attempt(null, () => this.#followSource());
     await this.#report();
     return wanted.length > 0 && this.#problems.length === 0 ? everyMs.roundOfSwitch : everyMs.round;
