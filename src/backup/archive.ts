@@ -8,7 +8,7 @@ import { crc32c } from "../bytes/crc32c.ts";
 import { Fault, fetchMessageOf, granted, isDamaged } from "../errors.ts";
 import { checkBatch, splitBatches } from "../records/batch-layout.ts";
 import { parseKey } from "../tier/object-format.ts";
-import { pagesOf, type CreatingStore, type KeyPage } from "../tier/object-store.ts";
+import { pagesOf, type ByteRange, type CreatingStore, type KeyPage } from "../tier/object-store.ts";
 import { StoreRefusal } from "../tier/s3-store.ts";
 import { parseBucket } from "../tier/tier-option.ts";
 import { FolderStore } from "./folder-store.ts";
@@ -30,6 +30,8 @@ import { tryPatiently, type Patience } from "./tries.ts";
 const listingBytesMax = 2 ** 30;
 /** Bytes may go wrong on their way, too. */
 const readsMax = 3;
+/** Of bytes that the store acknowledges, and then does not have. */
+const writesMax = 3;
 const mark = {
   key: "README.txt",
   text: "Backups of a Rivulet cluster. See: rivulet backup list --help\n",
@@ -55,11 +57,18 @@ export class Archive {
     this.#patience = patience;
   }
 
-  /** Of the backups that are there, ascending. */
+  /** Of the backups that are there, ascending. A list may lag or have gaps, and a restore would take an older backup, or pruning
+   *  the objects of a young one: so the numbers beside the listed ones are asked for by name. */
   async numbers(): Promise<number[]> {
     const keys = await this.#keys("backups/");
-    const numbers = keys.flatMap((key) => /^backups\/(\d{10})\.json$/.exec(key)?.[1] ?? []);
-    return numbers.map(Number).sort((a, b) => a - b);
+    const listed = keys.flatMap((key) => /^backups\/(\d{10})\.json$/.exec(key)?.[1] ?? []);
+    const numbers = new Set(listed.map(Number));
+    if (numbers.size === 0 && (await this.#hasBackup(1))) numbers.add(1);
+    for (const number of numbers)
+      for (const beside of [number - 1, number + 1])
+        if (beside > 0 && !numbers.has(beside) && (await this.#hasBackup(beside)))
+          numbers.add(beside);
+    return [...numbers].sort((a, b) => a - b);
   }
 
   summary(number: number): Promise<Summary> {
@@ -114,9 +123,14 @@ export class Archive {
       );
     decodeManifest(bytes);
     // Its number is free also when another's backup of that number was pruned already.
-    const isNewest = ((await this.numbers()).at(-1) ?? 0) < number;
-    if (isNewest && (await this.#create(manifestKey(number), bytes))) return;
-    const detail = `Another process has written backup ${number} to ${this.name} meanwhile. That one counts, and this run does not`;
+    let newest = (await this.numbers()).at(-1) ?? 0;
+    if (newest < number && (await this.#create(manifestKey(number), bytes))) {
+      // That may also have happened while the write hung, and then this run's objects were pruned too.
+      newest = (await this.numbers()).at(-1) ?? 0;
+      if (newest <= number) return;
+      await this.delete(manifestKey(number));
+    }
+    const detail = `Another process has written backup ${Math.max(newest, number)} to ${this.name} meanwhile. That one counts, and this run does not`;
     throw new Fault("precondition_failed", detail);
   }
 
@@ -124,13 +138,46 @@ export class Archive {
     return this.#request("delete", key, (signal) => this.#store.delete(key, signal));
   }
 
-  /** Whether these bytes lie there now: an earlier try may have been taken, and its answer lost. */
+  /** Whether these bytes lie there now. The last one is read back: an acknowledgement is only the store's word. */
   async #create(key: string, bytes: Uint8Array): Promise<boolean> {
-    if (await this.#request("write", key, (signal) => this.#store.create(key, bytes, signal)))
-      return true;
+    // With room for all, from a store that ignores ranges.
+    const last = { position: bytes.length - 1, bytes: bytes.length };
+    for (let writes = 0; writes < writesMax; writes += 1) {
+      if (!(await this.#request("write", key, (signal) => this.#store.create(key, bytes, signal))))
+        return await this.#holds(key, bytes);
+      if ((await this.#peek(key, last)).length > 0) return true;
+    }
+    const detail = `Cannot write ${this.name}/${key}: the store acknowledges it, but does not keep it, or does not let this key read it`;
+    throw new Fault("tier_unavailable", detail);
+  }
+
+  /** An earlier try may have been taken, and its answer lost. */
+  async #holds(key: string, bytes: Uint8Array): Promise<boolean> {
     for (let reads = 0; reads < readsMax; reads += 1)
       if (Buffer.compare(await this.#get(key, bytes.length), bytes) === 0) return true;
     return false;
+  }
+
+  /** Not by any bytes: a proxy may have a page for every key. */
+  async #hasBackup(number: number): Promise<boolean> {
+    const bytes = await this.#peek(manifestKey(number), { position: 0, bytes: summaryBytesMax });
+    try {
+      return decodeSummary(bytes).number === number;
+    } catch (thrown) {
+      if (thrown instanceof Fault) return false;
+      throw thrown;
+    }
+  }
+
+  /** No bytes if they are not there. Amazon says that by 403 to a key that may list a prefix only. */
+  #peek(key: string, range: ByteRange): Promise<Uint8Array> {
+    return this.#request("read", key, (signal) =>
+      this.#store.get(key, range, signal).catch((thrown: unknown) => {
+        const isDenied = thrown instanceof StoreRefusal && thrown.status === 403;
+        if (isDenied || isMissing(thrown)) return new Uint8Array(0);
+        throw thrown;
+      }),
+    );
   }
 
   /** A proxy without its store answers 404 to everything, and so does a folder that is mounted no more. So a key is missing

@@ -71,7 +71,7 @@ export async function* verify(
 /**
  * Deletes the backups that were taken before `before`, but never the newest; then the objects that no backup needs, also those
  * of killed runs. A run that is under way has a higher number than any manifest, and is left alone.
- * Cost: a listing, and the oldest manifest that stays.
+ * Cost: a listing, the two oldest manifests that stay, and the newest.
  */
 export async function prune(
   archive: Archive,
@@ -79,15 +79,25 @@ export async function prune(
 ): Promise<{ readonly backups: number; readonly objects: number }> {
   const numbers = await numbersIn(archive);
   // If the newest is damaged, the older ones may be all there is.
-  await archive.manifest(numbers.at(-1)!);
+  const newest = await archive.manifest(numbers.at(-1)!);
+  const objects = await archive.objects();
+  const listed = new Set(objects.map(({ key }) => key));
+  const unlisted = newest.topics.flatMap(objectsOf).filter((one) => !listed.has(objectKey(one)));
+  await inLanes(unlisted, async (object) => void (await archive.batches(object)));
   const kept = await oldestKept(archive, numbers, before);
   if (kept === null) return { backups: 0, objects: 0 };
   const older = numbers.filter((number) => number < kept);
-  const oldest = await archive.manifest(kept);
-  const needed = new Set(oldest.topics.flatMap(objectsOf).map(objectKey));
-  const dead = (await archive.objects()).filter(
-    ({ key, number }) => number <= kept && !needed.has(key),
-  );
+  // The oldest does not speak for the later ones if it has come late, under the number of the one that they went on from.
+  const next = numbers.slice(0, -1).find((number) => number > kept);
+  const needed = new Set<string>();
+  const spare = (manifest: Manifest | Fault): void => {
+    if (manifest instanceof Fault) return;
+    for (const object of manifest.topics.flatMap(objectsOf)) needed.add(objectKey(object));
+  };
+  spare(newest);
+  spare(await archive.manifest(kept));
+  if (next !== undefined) spare(await archive.manifest(next).catch(damageOf));
+  const dead = objects.filter(({ key, number }) => number <= kept && !needed.has(key));
   if (!isDryRun) {
     // Manifests first: no backup is ever listed without its objects.
     for (const number of older) await archive.delete(manifestKey(number));

@@ -42,15 +42,17 @@ export async function takeBackups(call: Invocation): Promise<number> {
   // The first run's failure ends --follow too: it is most likely a mistake of setup.
   for (let runs = 0; ; runs += 1) {
     let dueAt = world.monotonic() + (everyMs ?? 0);
+    let step = "This backup";
     try {
       const isFull = options.full && runs === 0;
       said = await withCluster(call, (cluster) =>
         takeBackup(call, { cluster, archive, said }, { isFull, everyMs }),
       );
+      step = "Pruning";
       if (options.keep !== null) await pruneAndTell(call, archive);
     } catch (thrown) {
       if (runs === 0 || !(thrown instanceof Failure || thrown instanceof Fault)) throw thrown;
-      say(call, `This backup has failed, and will be tried again. ${thrown.message}`);
+      say(call, `${step} has failed, and will be tried again. ${thrown.message}`);
       dueAt = Math.min(dueAt, world.monotonic() + againMsMax);
     }
     if (!options.follow) return 0;
