@@ -126,8 +126,9 @@ export class Archive {
     let newest = (await this.numbers()).at(-1) ?? 0;
     if (newest < number && (await this.#create(manifestKey(number), bytes))) {
       // That may also have happened while the write hung, and then this run's objects were pruned too.
+      // But not if the one before is there, for pruning goes from the oldest: then a newer one has gone on from this one.
       newest = (await this.numbers()).at(-1) ?? 0;
-      if (newest <= number) return;
+      if (newest <= number || (await this.#hasBackup(number - 1))) return;
       await this.delete(manifestKey(number));
     }
     const detail = `Another process has written backup ${Math.max(newest, number)} to ${this.name} meanwhile. That one counts, and this run does not`;

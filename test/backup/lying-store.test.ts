@@ -101,6 +101,21 @@ test("a manifest that arrives after another's of its number was pruned does not 
   expect(await wholeOnes(folder)).toEqual([2]);
 });
 
+test("a manifest that is answered late stays, though another run has gone on from it", async () => {
+  using folder = newFolder();
+  await site.backUp(folder);
+  const slow = through(folder, (honest) => ({
+    async create(key, bytes) {
+      const isNew = await honest.create(key, bytes);
+      if (key === manifestKey(2)) await site.backUp(folder);
+      return isNew;
+    },
+  }));
+  const outcome = await site.backUp(slow).catch(String);
+  expect(await wholeOnes(folder)).toEqual([1, 2, 3]);
+  expect(outcome).toMatchObject({ number: 2 });
+});
+
 test.each([false, true])(
   "a backup under a pruned one's number costs later ones nothing (the newest is full: %p)",
   async (isFull) => {
