@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { Kafka, logLevel, Partitioners } from "kafkajs";
 import { granted } from "../../src/errors.ts";
 import { startBroker, startCluster } from "../../src/testing/index.ts";
@@ -117,6 +117,23 @@ test("a leader that is cut off tells no end of its epoch: its successor may comm
   expect(await askEnd(client, 1)).toMatchObject({ errorCode: 0, endOffset: 1 });
   cluster.isolate(leader);
   expect(await askEnd(client, 1)).toMatchObject({ endOffset: -1 });
+});
+
+test("the end of a former epoch needs no majority: librdkafka asks for one partition after the other", async () => {
+  await using cluster = await startCluster();
+  await cluster.send("t", { value: "first" });
+  const former = await cluster.leaderOf("t", 0);
+  await cluster.kill(former);
+  await cluster.node((former % 3) + 1).send("t", { value: "second" });
+  const { kafka, running } = cluster.node(await cluster.leaderOf("t", 0));
+  await using client = await WireClient.connect(kafka);
+  const asked = spyOn(running!.broker.records, "listOffsets");
+  const hasAskedMajority = () =>
+    asked.mock.calls.some(([, how]) => how?.consistency === "linearizable");
+  expect(await askEnd(client, 1)).toMatchObject({ errorCode: 0, endOffset: 2 });
+  expect(hasAskedMajority()).toBe(false);
+  expect(await askEnd(client, -1)).toMatchObject({ errorCode: 0, endOffset: 2 });
+  expect(hasAskedMajority()).toBe(true);
 });
 
 test("an open transaction does not shorten an epoch", async () => {
