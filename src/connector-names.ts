@@ -1,4 +1,4 @@
-// What a connector calls its group, its fences and its topic of offsets. The node knows them by these names, and keep them longer.
+// What a connector calls its group, its fences and its topic of offsets. The node knows them by these names, and keeps them longer.
 
 /** The group that hears a sink's positions. It never has members. */
 export const groupOf = (sink: string): string => `connect-${sink}`;
