@@ -4,7 +4,7 @@
 // offset order whose timestamp is not below the one asked for. Left to others: finding it (the partition).
 
 import { refuse, type Code, type Refusal } from "../errors.ts";
-import { within, type World } from "../world.ts";
+import type { World } from "../world.ts";
 import type { Assignments } from "./assignments.ts";
 import type {
   Found,
@@ -21,7 +21,7 @@ import { fullAmong, type FullNodesParts } from "./full-nodes.ts";
 import type { PartitionLog } from "./partition-log.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import { lags } from "./regions/regions.ts";
-import { verbs, type Verb } from "./partition-verbs.ts";
+import { verbs } from "./partition-verbs.ts";
 import { unknownPartition, unknownTopic } from "./unknown-names.ts";
 import type { Topic, Topics } from "./topics.ts";
 
@@ -32,11 +32,6 @@ const noBounds: KnownBounds = new Map();
 
 /** How long a deletion of records is waited for, ms. */
 const deleteMsMax = 10_000;
-const notDeletedInTime = refuse(
-  "request_timed_out",
-  `Cannot delete records: no majority of the replicas has stored that within ${deleteMsMax} ms. It may still happen`,
-  { sideEffects: "unknown" },
-);
 /** The end may have been found after the caller had left. */
 const deleteAll = { ...verbs.deleteRecords, mayUndo: () => true };
 const withoutMajority: ReadonlySet<Code> = new Set(["request_timed_out", "not_leader_or_follower"]);
@@ -140,22 +135,13 @@ export class Offsets {
 
   /** "All" becomes an offset before it is passed on: it may arrive behind its repeat, and behind what was written since. */
   async #delete(log: PartitionLog, before: number) {
+    if (before >= 0) return await log.atLeader(verbs.deleteRecords, { before });
     const { world } = this.#parts;
     const until = world.monotonic() + deleteMsMax;
-    const ask = async <Q extends object, A extends { readonly ok: true }>(
-      verb: Verb<Q, A>,
-      question: Q,
-    ) => {
-      const leftMs = Math.max(0, until - world.monotonic());
-      // A leader on this node would wait until it has a majority.
-      return (
-        (await within(world, leftMs, log.atLeader(verb, question, { timeoutMs: leftMs }))) ??
-        notDeletedInTime
-      );
-    };
-    if (before >= 0) return await ask(verbs.deleteRecords, { before });
-    const end = await ask(verbs.bounds, { consistency: "linearizable" });
-    return end.ok ? await ask(deleteAll, { before: end.bounds.highWatermark }) : end;
+    const end = await log.atLeader(verbs.bounds, { consistency: "linearizable" });
+    if (!end.ok) return end;
+    const timeoutMs = Math.max(0, until - world.monotonic());
+    return await log.atLeader(deleteAll, { before: end.bounds.highWatermark }, { timeoutMs });
   }
 }
 

@@ -42,7 +42,8 @@ import { LeaderFinder } from "./leader-finder.ts";
 import { askLeader, hasAdvanced, isOlder, isPassedOver } from "./log-bounds.ts";
 import type { LogParts } from "./log-parts.ts";
 import { hereMs, OrderedAppends, type LogAppend } from "./ordered-appends.ts";
-import { confirmCall, leaderIn, reads, verbs, type FarRead, type Verb } from "./partition-verbs.ts";
+import type { FarRead, Verb } from "./partition-verbs.ts";
+import { confirmCall, leaderIn, reads, runHere, verbs } from "./partition-verbs.ts";
 import { Neighbour } from "./regions/neighbour.ts";
 import { unknownLog } from "./unknown-names.ts";
 
@@ -253,7 +254,7 @@ export class PartitionLog {
     return where !== "here" || this.isLedHere ? null : this.#findHere();
   }
 
-  /** Does what the verb says where the partition is led. */
+  /** Does what the verb says where the partition is led. At a leader here, the time limit holds only for what commits. */
   atLeader<Question extends object, Answer extends { readonly ok: true }>(
     verb: Verb<Question, Answer>,
     question: Question,
@@ -537,23 +538,18 @@ export class PartitionLog {
   }
 
   /** null: this node should lead, and has no replica any more. */
-  async #askAt<Question extends object, Answer extends { readonly ok: true }>(
+  #askAt<Question extends object, Answer extends { readonly ok: true }>(
     leader: number,
     verb: Verb<Question, Answer>,
     question: Question,
     { timeoutMs, mayUndo }: { readonly timeoutMs: number; readonly mayUndo: boolean },
-  ): Promise<Answer | Refusal | null> {
-    const { nodeId, peers } = this.#parts;
+  ): Promise<Answer | Refusal> | null {
+    const { world, nodeId, peers } = this.#parts;
     const { logId, here } = this;
+    if (leader === nodeId) return here && runHere(verb, question, { world, here, timeoutMs });
     // A batch comes whole: one that is too late once would be so at every try.
     const how = { isPatient: verb.name === verbs.fetch.name, expires: mayUndo };
-    if (leader !== nodeId)
-      return await peers.ask(verb, question, { to: leader, logId, timeoutMs }, how);
-    try {
-      return here === null ? null : await verb.run(here, question);
-    } catch (thrown) {
-      return refusalOf(thrown);
-    }
+    return peers.ask(verb, question, { to: leader, logId, timeoutMs }, how);
   }
 
   #use(): void {

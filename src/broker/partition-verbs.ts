@@ -46,6 +46,7 @@ import {
   type Reader,
 } from "./call-fields.ts";
 import type { Seal, SealedEnd } from "../partition/seal.ts";
+import { within, type World } from "../world.ts";
 
 /** One kind of call. */
 export interface CallShape<Question, Answer> {
@@ -66,6 +67,8 @@ export interface Verb<Question, Answer extends { readonly ok: true }> extends Ca
   /** Late, it could undo a later change: it is not tried for a caller that has left (leaving.ts), and it expires on its way
    *  (transport/expiring-calls.ts). Left out: whatever is not repeatable. */
   mayUndo?(question: Question): boolean;
+  /** It waits for a commit, which a leader without a working majority never sees. */
+  readonly commits?: true;
   /** `origin`: the node that asks, unless it is this one. */
   run(
     partition: Partition,
@@ -207,6 +210,7 @@ export const verbs = {
   }),
   deleteRecords: row<{ readonly before: number }, Ok<{ readonly logStartOffset: number }>>({
     name: "delete-records",
+    commits: true,
     question: shape({ before: offset }),
     answer: shape({ ok: yes, logStartOffset: offset }),
     // "All there is" would also take what was written since the first try.
@@ -215,6 +219,7 @@ export const verbs = {
   }),
   countOfKey: row<KeyQuestion, Ok<{ readonly count: number }>>({
     name: "count-of-key",
+    commits: true,
     question: shape({ principal: text, key: text, knownCount: offset }),
     answer: shape({ ok: yes, count: number }),
     repeatable: always,
@@ -244,6 +249,7 @@ export const verbs = {
   }),
   endTransaction: row<TransactionMarker, Ok>({
     name: "end-transaction",
+    commits: true,
     question: shape<TransactionMarker>({
       type: oneOf("commit", "abort"),
       producerId: number,
@@ -258,6 +264,7 @@ export const verbs = {
   /** From level 4 on. */
   settleDoubt: row<Ruling & { readonly isUnderWay: boolean }, Ok>({
     name: "settle-doubt",
+    commits: true,
     question: shape({
       type: oneOf("commit", "abort"),
       producerId: number,
@@ -271,6 +278,7 @@ export const verbs = {
   }),
   setFence: row<FenceQuestion, Ok>({
     name: "set-fence",
+    commits: true,
     question: shape({ token: nullable(text), expected: nullable(text), isExpected: flag }),
     answer: done,
     // Either try could come behind another writer's change, and let in again whom that has shut out.
@@ -280,6 +288,7 @@ export const verbs = {
   }),
   setSeal: row<Seal, SealedEnd>({
     name: "set-seal",
+    commits: true,
     question: shape({ epoch: offset, sealed: flag }),
     answer: shape({ ok: yes, offset, isFinal: flag }),
     repeatable: always,
@@ -317,6 +326,27 @@ export const verbs = {
 } as const;
 
 export const reads: ReadonlySet<object> = new Set([verbs.bounds, verbs.fetch, verbs.findRecord]);
+
+/** Runs it at the leader on this node. A commit is waited for as long as at another node, and may still come. Never rejects. */
+export async function runHere<Question, Answer extends { readonly ok: true }>(
+  verb: Verb<Question, Answer>,
+  question: Question,
+  { world, here, timeoutMs }: { world: World; here: Partition; timeoutMs: number },
+): Promise<Answer | Refusal> {
+  try {
+    const running = verb.run(here, question);
+    if (verb.commits !== true) return await running;
+    return (await within(world, timeoutMs, Promise.resolve(running))) ?? uncommitted;
+  } catch (thrown) {
+    return refusalOf(thrown);
+  }
+}
+
+const uncommitted = refuse(
+  "request_timed_out",
+  "No majority of the partition's replicas has stored the change in time. It may still happen",
+  { sideEffects: "unknown" },
+);
 
 /** Then clients have given up, and a disk that hangs would have every retry held, ms. */
 const soleElectionMs = 30_000;

@@ -7,7 +7,7 @@
 import type { TransactionMarker } from "../partition/transaction-rules.ts";
 import type { MarkerTask } from "../transactions/machine.ts";
 import type { RequestOf } from "../transactions/requests.ts";
-import { within, type Timer, type World } from "../world.ts";
+import type { Timer, World } from "../world.ts";
 import { transactionsTopic } from "./coordinators.ts";
 import type { Outcome } from "./outcomes-after-loss.ts";
 import type { PartitionLog } from "./partition-log.ts";
@@ -53,7 +53,7 @@ export async function writeMarkers(
 
 /** Whether the partition is done. */
 async function writeMarker(
-  { world, topics, sessions, commits }: MarkerParts,
+  { topics, sessions, commits }: MarkerParts,
   { topicId, partition }: { readonly topicId: string; readonly partition: number },
   marker: TransactionMarker,
 ): Promise<boolean> {
@@ -74,9 +74,7 @@ async function writeMarker(
       told.producers.find((one) => one.producerId === producerId)?.transactionOffset ?? -1;
     if (from >= 0 && from <= commit.lastOffset) marker = { ...marker, type: "commit" };
   }
-  // A leader on this node would wait until it has a majority, and no other marker of the transaction would be sent again.
-  const ending = log.atLeader(verbs.endTransaction, marker, { timeoutMs: markerMs });
-  return (await within(world, markerMs, ending))?.ok === true;
+  return (await log.atLeader(verbs.endTransaction, marker, { timeoutMs: markerMs })).ok;
 }
 
 export class CoordinatorWatch {

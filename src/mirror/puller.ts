@@ -137,7 +137,7 @@ export class Puller {
     this.#expect(log, page, sample);
     try {
       await this.#checkFollows(pull, page, sample);
-      granted(await inTime(this.#link, log.atLeader(verbs.setSeal, { epoch, sealed: true })));
+      granted(await log.atLeader(verbs.setSeal, { epoch, sealed: true }));
       await inTime(this.#link, appendPage(this.#link, pull, page));
       this.#stalls.passed(place);
     } catch (thrown) {

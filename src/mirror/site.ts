@@ -108,7 +108,7 @@ export function logOf({ broker }: MirrorParts, topic: TopicState, partition: num
   );
 }
 
-/** The answer to a change of a log, or request_timed_out. A leader on this node would wait until it has a majority, and all other
+/** The outcome of appends, or request_timed_out. A leader on this node would wait until it has a majority, and all other
  *  topics with it. */
 export async function inTime<T>({ world }: MirrorParts, change: Promise<T>): Promise<T> {
   const done = await within(
@@ -128,7 +128,7 @@ export async function setSeals(
   seal: Seal,
 ): Promise<number[] | null> {
   const ends = await mapBounded([...topic.assignments.keys()], async (partition) =>
-    granted(await inTime(parts, logOf(parts, topic, partition).atLeader(verbs.setSeal, seal))),
+    granted(await logOf(parts, topic, partition).atLeader(verbs.setSeal, seal)),
   );
   return seal.sealed && ends.some(({ isFinal }) => !isFinal)
     ? null

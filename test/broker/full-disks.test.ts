@@ -208,7 +208,9 @@ test.each([
     const detail = expect.stringContaining(`the disk is full on node ${full.nodeId}.`) as string;
     const refusal = { code: "storage_full", sideEffects: "unknown", detail };
     const answers = await cluster.until(Promise.all([fit, full].map(deleteAt)), 15_000);
-    expect(answers).toMatchObject([refusal, refusal]);
+    // It has found no leader to ask.
+    const unsent = { ...refusal, sideEffects: "none" };
+    expect(answers).toMatchObject([role === "leader" ? unsent : refusal, refusal]);
     if (help === "it starts") await cluster.until(dead.start());
     else full.store.disk.capacityBytes = Number.MAX_SAFE_INTEGER;
     expect(await cluster.until(deleteAt(fit))).toEqual({ ok: true, logStartOffset: 9 });

@@ -2,6 +2,7 @@
 
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { partitionOfKey, transactionsTopic } from "../../src/broker/coordinators.ts";
+import { verbs } from "../../src/broker/partition-verbs.ts";
 import { granted, refuse } from "../../src/errors.ts";
 import { sleep } from "../../src/world.ts";
 import { beginTransaction } from "../mirror/sites.ts";
@@ -11,9 +12,9 @@ setDefaultTimeout(120_000);
 
 test("moves that cannot be committed hold up no other, and go on when they can", async () => {
   const cluster = await BrokerCluster.of(4);
-  const { topics, controller, cluster: verbs } = cluster.node(1).broker;
+  const { topics, controller, cluster: admin } = cluster.node(1).broker;
   const move = async (topic: string, partition: number) =>
-    granted((await cluster.until(verbs.reassign([{ topic, partition, nodes: [1, 3] }])))[0]);
+    granted((await cluster.until(admin.reassign([{ topic, partition, nodes: [1, 3] }])))[0]);
   const stuck = Array.from({ length: 10 }, () => [1, 4]);
   granted(await cluster.until(topics.create({ name: "stuck", replicas: stuck })));
   granted(await cluster.until(topics.create({ name: "t", replicas: [[1, 2]] })));
@@ -34,7 +35,7 @@ test("moves that cannot be committed hold up no other, and go on when they can",
 
 test("beside a disk that is only slow, moves end before all others have begun", async () => {
   const cluster = await BrokerCluster.of(3);
-  const { topics, controller, cluster: verbs } = cluster.node(1).broker;
+  const { topics, controller, cluster: admin } = cluster.node(1).broker;
   const replicas = Array.from({ length: 40 }, () => [1, 2]);
   granted(await cluster.until(topics.create({ name: "t", replicas })));
   const partitions = [...replicas.keys()];
@@ -46,7 +47,7 @@ test("beside a disk that is only slow, moves end before all others have begun", 
     sleep(cluster.world, 4_500).then(() => append(one)),
   );
   const moves = partitions.map((partition) => ({ topic: "t", partition, nodes: [1, 3] }));
-  (await cluster.until(verbs.reassign(moves))).forEach(granted);
+  (await cluster.until(admin.reassign(moves))).forEach(granted);
   let copiesMax = 0;
   for (let seconds = 0; seconds < 120 && controller.state.unsettled > 0; seconds += 1) {
     await cluster.world.run(1_000);
@@ -76,4 +77,24 @@ test("a marker that cannot be committed at its coordinator's node keeps no other
   expect(healthy.bounds().lastStableOffset).toBe(0);
   await cluster.world.run(5_000);
   expect(healthy.bounds().lastStableOffset).toBe(2);
+});
+
+test("a change that cannot be committed times out at the leader's node as at any other", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const { topics } = cluster.broker(1);
+  granted(await cluster.until(topics.create({ name: "t", replicas: [[1, 2]] })));
+  granted(await cluster.until(cluster.append(1, "t", ["a"])));
+  const leader = cluster.leaderOf("t", 0)!;
+  const { disk } = cluster.node(3 - leader.nodeId).store;
+  disk.capacityBytes = disk.usedBytes();
+  const changes = [leader, cluster.node(3)].flatMap(({ broker }) => {
+    const log = broker.internals.topics.byName("t")!.log(0)!;
+    return [
+      broker.records.setFence("t", 0, { token: "x" }),
+      log.atLeader(verbs.setSeal, { epoch: 1, sealed: false }),
+      log.atLeader(verbs.countOfKey, { principal: "p", key: "k", knownCount: 2 }),
+    ];
+  });
+  const late = { code: "request_timed_out", sideEffects: "unknown" };
+  expect(await cluster.until(Promise.all(changes), 11_000)).toMatchObject(changes.map(() => late));
 });

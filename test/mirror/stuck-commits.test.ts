@@ -1,8 +1,9 @@
 // A copy whose follower's disk is full keeps its leader, and commits nothing. It holds up no other topic.
 
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
-import { granted, refusalOf } from "../../src/errors.ts";
+import { granted, refusalOf, refuse } from "../../src/errors.ts";
 import { reportTable } from "../../src/mirror/tables.ts";
+import { sleep } from "../../src/world.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { produce } from "../broker/requests.ts";
 import { keyedBatch, Site, Sites } from "./sites.ts";
@@ -87,8 +88,8 @@ test("promotions that cannot be committed are waited for together", async () => 
   for (const name of names) granted(await world.until(a.broker.topics.create({ name })));
   await world.run(3_000);
   for (const name of names)
-    spyOn(b.broker.internals.topics.byName(name)!.log(0)!, "atLeader").mockReturnValue(
-      new Promise<never>(() => undefined),
+    spyOn(b.broker.internals.topics.byName(name)!.log(0)!, "atLeader").mockImplementation(() =>
+      sleep(world, 10_000).then(() => refuse("request_timed_out", "No majority")),
     );
   await world.until(b.mirrors.promote("m", b.endpoint).catch(refusalOf));
   await world.run(16_000);
