@@ -9,7 +9,7 @@
 //   election of another      not at all for a moment: that one is about to lead
 //   election lost            the core's own timeout, which grows while elections fail (election-backoff.ts)
 //
-// Promise: no campaign of a node that should not lead, nor of one that hears no quorum of nodes; a campaign that is no
+// Promise: no campaign of a node that should not lead, and no paced one where no quorum of nodes is heard; a campaign that is no
 // longer wanted when its time has come is left out. Left to others: elections (raft/election.ts).
 
 import type { Message, RawNode } from "../../raft/index.ts";
@@ -52,6 +52,17 @@ interface Offers {
   readonly at: number;
 }
 
+/** Its place among those that campaign as the liveness paces it, until due(). */
+interface Turn {
+  /** From 0; null: it waits for no turn. Whoever campaigned before its turn would split the votes. */
+  readonly rank: number | null;
+  /** The node of the leader that it has lost; 0: none. */
+  readonly former: number;
+  /** It grants a pre-vote that came too soon, so it waits one turn longer: else both would win theirs, and split the votes. */
+  readonly isPreceded: boolean;
+}
+
+const noTurn: Turn = { rank: null, former: 0, isPreceded: false };
 const noOffer: Offers = { term: 0, nodeIds: [], at: -Infinity };
 const noFailure = { lastAt: -Infinity, dueAt: Infinity };
 
@@ -73,14 +84,9 @@ export class ElectionTrigger {
   #campaignedAt = -Infinity;
   /** The election of this term is over: the core began with it, or its leader was known and is gone. */
   #overTerm = 0;
-  /** Its rank while the liveness lets it wait for its turn: whoever else campaigned meanwhile would split the votes. */
-  #paced: number | null = null;
-  /** The node of the leader that it has lost, until its turn has come; 0: none. */
-  #former = 0;
+  #turn = noTurn;
   /** The last pre-vote that came while a leader was known here, and until when it is worth an answer, monotonic ms. */
   #early: { readonly message: Message<Payload>; readonly until: number } | null = null;
-  /** It grants that one, so its sender comes first, until its own turn has come: both would win their pre-votes, and split the votes. */
-  #isPreceded = false;
   #offered = noOffer;
   /** The read that it last waited for as the leader, in which term, for how long, and how long it may. */
   #stalled = { read: 0, term: 0, ticks: 0, ticksMax: stalledTicksMax };
@@ -131,16 +137,15 @@ export class ElectionTrigger {
     if (this.#wanted) this.#ifLeaderless(node);
   }
 
-  /** Its rank among the voters that are left; null: it may not campaign. */
-  leaderGone(): number | null {
+  /** Its rank among the voters that are left; null: it may not campaign. `early`: takeEarlyRequest(), to be answered next. */
+  leaderGone(early: Message<Payload> | null): number | null {
     const { driver, changed } = this.#parts;
     const node = driver.start();
     if (node === null) return driver.startWanted ? this.#pace() : null;
     const { core } = node;
     if (core.role !== "follower") return null;
     this.#overTerm = core.term;
-    this.#former = nodeOf(core.lead);
-    this.#isPreceded = isWorthy(node, this.#freshRequest());
+    this.#turn = { ...this.#turn, former: nodeOf(core.lead), isPreceded: isWorthy(node, early) };
     driver.guarded(() => node.forgetLeader());
     changed();
     return core.promotable() ? this.#pace() : null;
@@ -155,9 +160,10 @@ export class ElectionTrigger {
 
   /** Its leader is gone: the pre-vote that came a moment too soon, once; null: none did. */
   takeEarlyRequest(): Message<Payload> | null {
-    const message = this.#freshRequest();
+    const early = this.#early;
     this.#early = null;
-    return message;
+    const isFresh = early !== null && early.until >= this.#parts.context.world.monotonic();
+    return isFresh ? early.message : null;
   }
 
   /** A node is heard again, or silent: the replica's rank where it knows no leader and hears a quorum; null: nothing follows. */
@@ -169,9 +175,7 @@ export class ElectionTrigger {
 
   due(): void {
     const { driver, context } = this.#parts;
-    this.#paced = null;
-    this.#former = 0;
-    this.#isPreceded = false;
+    this.#turn = noTurn;
     const { node } = driver;
     if (node === null || !isAsking(node) || !this.#hearsQuorum(node)) return;
     this.#campaignedAt = context.world.monotonic();
@@ -224,12 +228,6 @@ export class ElectionTrigger {
     this.#failures = { lastAt: now, dueAt: waitsAnew ? now + failingMs : dueAt };
   }
 
-  #freshRequest(): Message<Payload> | null {
-    const early = this.#early;
-    const isFresh = early !== null && early.until >= this.#parts.context.world.monotonic();
-    return isFresh ? early.message : null;
-  }
-
   #handOverToAny(): "offered" | "waits" {
     return this.handOver((nodeId) => this.#parts.context.liveness?.canLead(nodeId) === true);
   }
@@ -277,17 +275,22 @@ export class ElectionTrigger {
     return liveness !== null && hasQuorum(node, (nodeId) => liveness.live(nodeId));
   }
 
-  /** Leaders stand near their writers, so the voters near the former leader's node come first. */
   #pace(): number | null {
+    this.#turn = { ...this.#turn, rank: this.#rankInTurn(this.#turn) };
+    return this.#turn.rank;
+  }
+
+  /** Leaders stand near their writers, so the voters near the former leader's node come first. */
+  #rankInTurn({ former, isPreceded }: Turn): number | null {
     const { logId, raftId } = this.#parts;
     const left = this.#left();
-    if (!left.includes(raftId)) return (this.#paced = null);
-    const near = this.#nearest(left, this.#former);
+    if (!left.includes(raftId)) return null;
+    const near = this.#nearest(left, former);
     const far = left.filter((id) => !near.includes(id));
     const rank = near.includes(raftId)
       ? campaignRank(logId, raftId, near)
       : near.length + campaignRank(logId, raftId, far);
-    return (this.#paced = this.#isPreceded ? rank + 1 : rank);
+    return isPreceded ? rank + 1 : rank;
   }
 
   #nearest(voters: readonly number[], nodeId: number): readonly number[] {
@@ -307,8 +310,7 @@ export class ElectionTrigger {
     );
   }
 
-  /** In the order of use. */
-  #rank(): number {
+  #rankAtUse(): number {
     const { configurations, logId, raftId, preferred, driver } = this.#parts;
     const left = this.#left();
     // One that is no voter as far as it knows has no say: the core does not let it campaign.
@@ -332,9 +334,9 @@ export class ElectionTrigger {
     if (!isLeaderless(node) || this.#hasLostElection(node)) return;
     const { world } = context;
     const now = world.monotonic();
-    if (now - this.#campaignedAt < pauseMs || (this.#paced ?? 0) > 0) return;
+    if (now - this.#campaignedAt < pauseMs || (this.#turn.rank ?? 0) > 0) return;
     this.#campaignedAt = now;
-    const rank = this.#paced ?? this.#rank();
+    const rank = this.#turn.rank ?? this.#rankAtUse();
     if (rank === 0) {
       this.#campaign(node);
       return;

@@ -331,9 +331,9 @@ export class HostedReplica implements Replica, LivenessListener {
   /** The role follows at once: a late message of that leader would hide that it was gone. */
   leaderGone(): number | null {
     if (!this.#takesPart) this.#roles.ledBy(0, this.role.term);
-    const rank = this.#elections.leaderGone();
-    if (this.#driver.node !== null) this.#roles.follow(this.#driver.node);
     const early = this.#elections.takeEarlyRequest();
+    const rank = this.#elections.leaderGone(early);
+    if (this.#driver.node !== null) this.#roles.follow(this.#driver.node);
     if (early !== null) this.receive(early);
     return rank;
   }

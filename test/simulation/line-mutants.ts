@@ -112,7 +112,8 @@ export const lineMutants: readonly Mutant[] = [
     id: "a voter that waits for its turn forgets who is near the former leader",
     file: "src/consensus/election-trigger.ts",
     find: "return core.promotable() ? this.#pace() : null;",
-    replace: "const rank = core.promotable() ? this.#pace() : null; this.#former = 0; return rank;",
+    replace:
+      "const rank = core.promotable() ? this.#pace() : null; this.#turn = { ...this.#turn, former: 0 }; return rank;",
     test: "test/broker/round-trips.test.ts",
   },
   {
@@ -146,7 +147,7 @@ export const lineMutants: readonly Mutant[] = [
   {
     id: "who grants a pre-vote that came too soon campaigns at once",
     file: "src/consensus/election-trigger.ts",
-    find: "this.#isPreceded ? rank + 1 : rank",
+    find: "isPreceded ? rank + 1 : rank",
     replace: "rank",
     test: "test/broker/round-trips.test.ts",
   },

@@ -63,7 +63,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "any voter campaigns first",
     file: "src/consensus/election-trigger.ts",
-    find: "this.#former = nodeOf(core.lead);",
+    find: "former: nodeOf(core.lead),",
     replace: "",
     test: "test/broker/round-trips.test.ts",
   },
