@@ -42,7 +42,7 @@ export interface GroupMemory {
 export interface Session {
   /** When the member spoke last; monotonic, ms. */
   readonly heardAt: number;
-  /** Of a consumer group's member: the epoch that it spoke in then; ... */
+  /** Of a consumer group's member: the latest epoch that it has spoken in, also before it joined again; ... */
   spokenEpoch?: number;
   /** ... whether it has named its present assignment as what it owns ... */
   isAcknowledged?: boolean;

@@ -76,6 +76,15 @@ test.each([1, 2])("an overtaken heartbeat frees no partition (step %d)", (missed
   expect(beat(club, "ana", memberEpoch)).toMatchObject({ memberEpoch, assignment: owned(0, 1) });
 });
 
+test("an overtaken heartbeat frees no partition of a member that has joined again since", () => {
+  const club = afterLostAnswer();
+  beat(club, "ana", 3, { owned: owned(0, 1, 2, 3) });
+  expect(join(club, "ana")).toMatchObject({ memberEpoch: 3, assignment: owned(0, 1, 2, 3) });
+  const ben = join(club, "ben");
+  club.ask("consumerHeartbeat", { memberId: "ana", memberEpoch: 2, owned: owned(0, 1) });
+  expect(beat(club, "ben", ben.memberEpoch).assignment ?? []).toEqual([]);
+});
+
 test("an overtaken heartbeat brings no former subscription back", () => {
   const club = afterLostAnswer();
   beat(club, "ana", 3, { owned: owned(0, 1, 2, 3) });

@@ -91,7 +91,7 @@ export function consumerHeartbeat(
   const timeoutMs = sessionMs(turn, groupId, after);
   turn.remind("session", groupId, memberId, timeoutMs);
   const session = turn.sessionOf(groupId, memberId)!;
-  session.spokenEpoch = memberEpoch;
+  session.spokenEpoch = Math.max(session.spokenEpoch ?? 0, memberEpoch);
   noteOwned(session, request, { before, after });
   const isTold = !session.isAcknowledged || mustTell(request, before);
   return {
