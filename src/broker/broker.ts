@@ -360,9 +360,11 @@ export interface TopicVerbs {
 
   describe(name: string): TopicDescription | Refusal;
   /** In order of partition. The value itself when this node leads all of them, else the leaders are asked (bounded;
-   *  what a leader does not tell comes from this node's own knowledge). */
+   *  what a leader does not tell comes from this node's own knowledge). `skipsOffline`: no election is waited for in a
+   *  partition that is known to be offline. */
   describePartitions(
     name: string,
+    how?: { readonly skipsOffline: boolean },
   ): readonly PartitionDescription[] | Refusal | Promise<readonly PartitionDescription[] | Refusal>;
   /** Of this node's own replicas; nobody is asked. None of an unknown topic. */
   sizesHere(name: string): readonly Pick<PartitionDescription, "partition" | "bytes">[];

@@ -48,6 +48,8 @@ const questions: ReadonlySet<RequestKind> = new Set([
 const findMs = 3_000;
 /** The same at a node that is cut off, before it guesses, ms. It paces a client that was sent to the wrong node. */
 const guessMs = 500;
+/** How long a node waits for its own coordinators' lists, an election included, ms. */
+const ownMs = 5_000;
 
 type Named = { readonly ok: true; readonly nodeId: number } | Refusal;
 
@@ -242,7 +244,7 @@ export async function askCoordinator(
 type Listed = Extract<AnswerOf<"listGroups">, { readonly ok: true }>;
 
 async function listAll<T>(
-  { topics, cluster }: CoordinatorsParts,
+  { world, topics, cluster }: CoordinatorsParts,
   { where, query }: Parameters<GroupVerbs["list"]>[0],
   pick: (listed: Listed) => readonly T[],
 ): Promise<readonly T[] | Refusal> {
@@ -255,6 +257,7 @@ async function listAll<T>(
     // Mirrors and backups rely on the full list. Metrics must not wait at a node that is cut off.
     ...(whole ? { query: whole } : { confirms: where === "anywhere" }),
   };
+  if (where === "own") return (await askOwnCoordinators(world, topic, request)).flatMap(pick);
   const told = await askEveryCoordinator<Listed>(topic, request, scopeAt(cluster, where));
   return "ok" in told ? told : told.flatMap(pick);
 }
@@ -287,28 +290,37 @@ export async function askEveryCoordinator<Answer extends { readonly ok: true }>(
   request: object,
   scope: Scope,
 ): Promise<readonly Answer[] | Refusal> {
-  const where = scope === "own" ? "here" : scope;
-  const logs = Array.from(
-    { length: topic?.partitions ?? 0 },
-    (_, at) => topic?.log(at) ?? [],
-  ).flat();
-  const told = await Promise.all(
-    logs.map(async (log) => {
-      // A list wakes the unused coordinators, and librdkafka does not repeat one that is refused.
-      if (where === "here" && !log.finder.checkReach())
-        await log.finder.find(findMs, { skipsOffline: true });
-      if (scope === "here") await awaitOwnElection(log);
-      const one = await askCoordinator(log, { request, changesNothing: true }, where);
-      if (one.ok || where !== "here" || one.code !== "not_leader_or_follower") return one;
-      if (scope === "own" || log.finder.checkReach()) return null;
-      // Every node that Metadata names would leave it to another, and the client would take their lists for complete.
-      const offline = log.finder.offline();
-      if (offline !== null) return refuse("coordinator_not_available", offline.detail);
-      return refuse("coordinator_load_in_progress", "A coordinator is being elected, or not heard");
-    }),
-  );
+  const told = await Promise.all(logsOf(topic).map((log) => askInScope(log, request, scope)));
   const own = told.filter((one) => one !== null);
   return own.find((one) => !one.ok) ?? (own as Answer[]);
+}
+
+/** Without those that refuse or are silent, as one does that cannot commit. */
+async function askOwnCoordinators(world: World, topic: Topic | null, request: object) {
+  const told = await Promise.all(
+    logsOf(topic).map((log) => within(world, ownMs, askInScope(log, request, "own"))),
+  );
+  return told.filter((one) => one?.ok === true) as Listed[];
+}
+
+function logsOf(topic: Topic | null): readonly PartitionLog[] {
+  return Array.from({ length: topic?.partitions ?? 0 }, (_, at) => topic?.log(at) ?? []).flat();
+}
+
+/** null: it is another node's part. */
+async function askInScope(log: PartitionLog, request: object, scope: Scope) {
+  const where = scope === "own" ? "here" : scope;
+  // A list wakes the unused coordinators, and librdkafka does not repeat one that is refused.
+  if (where === "here" && !log.finder.checkReach())
+    await log.finder.find(findMs, { skipsOffline: true });
+  if (scope === "here") await awaitOwnElection(log);
+  const one = await askCoordinator(log, { request, changesNothing: true }, where);
+  if (one.ok || where !== "here" || one.code !== "not_leader_or_follower") return one;
+  if (scope === "own" || log.finder.checkReach()) return null;
+  // Every node that Metadata names would leave it to another, and the client would take their lists for complete.
+  const offline = log.finder.offline();
+  if (offline !== null) return refuse("coordinator_not_available", offline.detail);
+  return refuse("coordinator_load_in_progress", "A coordinator is being elected, or not heard");
 }
 
 /** A candidate that asks around hears of the former leader from who has not voted yet. It must not leave its part to that one,

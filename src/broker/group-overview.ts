@@ -121,7 +121,7 @@ async function overviewOf(
   const subscribed = new Set(wholeTopics(broker, group, [...places.keys()]));
   for (const topic of new Set([...places.keys(), ...subscribed].filter(shows).sort())) {
     if (onlySharesOut(groupId, topic)) continue;
-    const described = await broker.topics.describePartitions(topic);
+    const described = await broker.topics.describePartitions(topic, { skipsOffline: true });
     // It was deleted.
     if ("ok" in described) continue;
     const ofTopic = places.get(topic);

@@ -33,7 +33,7 @@ export interface GroupVerbs {
     request: RequestOf<K>,
     how: { readonly where: Where },
   ): Promise<AnswerOf<K>>;
-  /** With a query: a page of each coordinator, one behind the other. */
+  /** With a query: a page of each coordinator, one behind the other. "own" leaves out coordinators that do not tell. */
   list(how: {
     readonly where: Scope;
     readonly query?: GroupQuery;

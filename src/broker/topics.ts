@@ -191,8 +191,11 @@ export class Topic {
   }
 
   /** The value itself when every partition is led here. */
-  describePartitions(): readonly PartitionDescription[] | Promise<readonly PartitionDescription[]> {
-    const reports = reportsAwake(this.#logs, this.logIds());
+  describePartitions({ skipsOffline = false } = {}):
+    readonly PartitionDescription[] | Promise<readonly PartitionDescription[]> {
+    const mayElect = (logId: string): boolean =>
+      !skipsOffline || (!this.deleted && this.#logs.log(logId).finder.offline() === null);
+    const reports = reportsAwake(this.#logs, this.logIds(), { mayElect });
     const describe = (told: PartitionReports) => this.#described(told);
     return reports instanceof Promise ? reports.then(describe) : describe(reports);
   }

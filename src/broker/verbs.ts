@@ -40,7 +40,8 @@ export function topicVerbs(parts: BrokerParts): TopicVerbs {
       const topic = topics.byName(name);
       return topic === null ? unknownTopic(name) : topics.describe(topic);
     },
-    describePartitions: (name) => topics.byName(name)?.describePartitions() ?? unknownTopic(name),
+    describePartitions: (name, how) =>
+      topics.byName(name)?.describePartitions(how) ?? unknownTopic(name),
     sizesHere: (name) => topics.byName(name)?.sizesHere(parts.nodeId) ?? [],
     isRecentlyMadeAnew: (name) => leaders.isRecentlyMadeAnew(name),
     endOfLostEpoch(name, of) {

@@ -62,7 +62,7 @@ export class GroupSurvey {
 
   async #survey(): Promise<void> {
     const { world } = this.#parts;
-    this.#last = await surveyGroups(this.#parts, this.#last).catch(() => ({
+    this.#last = await surveyGroups(this.#parts).catch(() => ({
       count: 0,
       groups: [],
     }));
@@ -71,9 +71,8 @@ export class GroupSurvey {
   }
 }
 
-async function surveyGroups(parts: SurveyParts, last: SurveyedGroups): Promise<SurveyedGroups> {
+async function surveyGroups(parts: SurveyParts): Promise<SurveyedGroups> {
   const listed = await parts.broker.groups.list({ where: "own" });
-  if ("ok" in listed && listed.code === "coordinator_load_in_progress") return last;
   const names = "ok" in listed ? [] : listed.map(({ groupId }) => groupId).sort();
   const wanted = names.slice(0, groupsMax);
   const groups: GroupLag[] = [];

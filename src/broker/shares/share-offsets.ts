@@ -36,7 +36,7 @@ export async function progress(
     const topic = parts.topics.byId(topicId);
     if (topic === null) continue;
     const byPartition = new Map(own.map((one) => [one.partition, one]));
-    for (const log of await topic.describePartitions()) {
+    for (const log of await topic.describePartitions({ skipsOffline: true })) {
       const { partition, logStartOffset, highWatermark, leaderEpoch, inSyncReplicas } = log;
       const { startOffset: savedStart = 0, doneCount = 0 } = byPartition.get(partition) ?? {};
       const followsEnd = savedStart === endAtFirstLease;
