@@ -1,17 +1,18 @@
 // The buckets of a cluster, which are trusted with nothing.
 //
-// Promise: every request ends within its time; what is read has passed its checksum; what is written was read back; nothing is
-// deleted while a copy of this node may be running (claim.ts). All failures are Fault tier_unavailable.
-// Left to others: trying again (the next round, or the client).
+// Promise: every request ends within its time; what is read has passed its checksum, and has its form, for a CRC can be forged;
+// what is written was read back; nothing is deleted while a copy of this node may be running (claim.ts). All failures are Fault
+// tier_unavailable. Left to others: trying again (the next round, or the client).
 
 import { crc32c } from "../bytes/crc32c.ts";
 import { Fault, fetchMessageOf } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
+import { splitBatches } from "../records/batch-layout.ts";
 import { Semaphore } from "../semaphore.ts";
 import type { World } from "../world.ts";
 import type { TierObject } from "../partition/tier-manifest.ts";
 import { Claim, tokenBytes } from "./claim.ts";
-import { decodeIndex, encodeIndex, objectName, parseKey } from "./object-format.ts";
+import { checkIndex, decodeIndex, encodeIndex, objectName, parseKey } from "./object-format.ts";
 import type { IndexedBlock, ObjectContent, ObjectOrigin } from "./object-format.ts";
 import { pagesOf, pastFailures } from "./object-store.ts";
 import type { ByteRange, ObjectStore, PassOver } from "./object-store.ts";
@@ -128,6 +129,7 @@ export class Buckets {
       const read = () => store.get(key, { position: 0, bytes: indexBytesMax }, signal);
       const [index, again] = await Promise.all([read(), read()]);
       if (Buffer.compare(index, again) !== 0) throw new Error("it reads as other bytes each time");
+      checkIndex(index);
       const object = objectOf(at, index);
       if (object.nextOffset > at.firstOffset) return object;
       throw new Error(`it ends at offset ${object.nextOffset}`);
@@ -146,11 +148,16 @@ export class Buckets {
 
   index(logId: string, object: TierObject): Promise<Uint8Array> {
     const range = { position: 0, bytes: object.indexBytes, sum: object.indexSum };
-    return this.#read(object, `${this.#prefixOf(logId)}${object.name}.index`, range);
+    const key = `${this.#prefixOf(logId)}${object.name}.index`;
+    return this.#read(object, key, { ...range, check: checkIndex });
   }
 
-  block(logId: string, object: TierObject, block: IndexedBlock): Promise<Uint8Array> {
-    return this.#read(object, `${this.#prefixOf(logId)}${object.name}.log`, block);
+  /** Whole batches, from within the object's length. */
+  async block(logId: string, object: TierObject, block: IndexedBlock): Promise<Uint8Array> {
+    const key = `${this.#prefixOf(logId)}${object.name}.log`;
+    if (block.position < 0 || block.position + block.bytes > object.bytes)
+      throw new Fault("tier_unavailable", `Cannot read ${key}: its index names bytes outside it`);
+    return await this.#read(object, key, { ...block, check: splitBatches });
   }
 
   /** By its index, so it rejects unless both of its keys can still be read. */
@@ -261,16 +268,14 @@ export class Buckets {
       yield page.filter((key) => key.startsWith(prefix));
   }
 
-  #read(
-    { region }: TierObject,
-    key: string,
-    range: ByteRange & { readonly sum: number },
-  ): Promise<Uint8Array> {
+  #read({ region }: TierObject, key: string, range: Expected): Promise<Uint8Array> {
     return this.#request({ action: "read", region, key }, async (store, signal) => {
       const bytes = await store.get(key, range, signal);
       this.counters.downloadedBytes += bytes.length;
-      if (bytes.length === range.bytes && crc32c(bytes) === range.sum) return bytes;
-      throw new Error(`the bytes at ${range.position} fail their checksum`);
+      const isWhole = bytes.length === range.bytes && crc32c(bytes) === range.sum;
+      if (!isWhole) throw new Error(`the bytes at ${range.position} fail their checksum`);
+      range.check(bytes);
+      return bytes;
     });
   }
 
@@ -329,6 +334,12 @@ const keysAmong = (listed: readonly string[], stem: string): string[] =>
 
 /** What dies as a whole must die as a half too. */
 type IsDead = (object: SweptObject) => Promise<boolean>;
+
+interface Expected extends ByteRange {
+  readonly sum: number;
+  /** Throws unless they have their form. */
+  readonly check: (bytes: Uint8Array) => unknown;
+}
 
 type Listing = Readonly<Record<"region" | "prefix", string>>;
 type KeyPlace = Readonly<Record<"region" | "key", string>>;

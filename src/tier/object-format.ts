@@ -8,6 +8,7 @@
 
 import { crc32c } from "../bytes/crc32c.ts";
 import { joinBytes } from "../bytes/join.ts";
+import { isObject, jsonOrNull } from "../parsed-json.ts";
 import { batchBytesAt, maxTimestampAt, nextOffsetAt } from "../records/batch-layout.ts";
 import type { Upload } from "../partition/tier-manifest.ts";
 
@@ -47,7 +48,21 @@ export function contentOf(pages: readonly Uint8Array[], now: number): ObjectCont
 export const encodeIndex = (blocks: readonly IndexedBlock[]): Uint8Array =>
   new TextEncoder().encode(JSON.stringify({ version: 1, blocks }));
 
-/** Of bytes whose sum was compared. */
+/** Throws unless the bytes are an index with at least one block. */
+export function checkIndex(bytes: Uint8Array): void {
+  const index = jsonOrNull(new TextDecoder().decode(bytes));
+  const blocks: unknown = isObject(index) && index.blocks;
+  if (!Array.isArray(blocks) || blocks.length === 0 || !blocks.every(isBlock))
+    throw new Error("it is no index");
+}
+
+const isBlock = (block: unknown): boolean =>
+  isObject(block) &&
+  [block.position, block.bytes, block.nextOffset, block.maxTimestamp, block.sum].every(
+    (value) => typeof value === "number",
+  );
+
+/** Of bytes that have passed checkIndex(). */
 export const decodeIndex = (bytes: Uint8Array): readonly IndexedBlock[] =>
   (JSON.parse(new TextDecoder().decode(bytes)) as Pick<ObjectContent, "blocks">).blocks;
 

@@ -1,6 +1,7 @@
 // A sweep may take hours, and a twin may show itself meanwhile.
 
 import { expect, test } from "bun:test";
+import type { TierObject } from "../../src/partition/tier-manifest.ts";
 import { Buckets } from "../../src/tier/buckets.ts";
 import { objectName } from "../../src/tier/object-format.ts";
 import { sleep } from "../../src/world.ts";
@@ -140,4 +141,12 @@ test.each([
   const told = await world.until(buckets.sweep("t", async () => true).catch(String));
   expect(told).toContain(`${keyOf(0, "log")}: AccessDenied`);
   expect(tries).toBe(wanted);
+});
+
+test("a block is not asked for beyond its object's length, whatever an index says", async () => {
+  const { world, bucket, start } = oneObject();
+  const object = { name: "any", region: "", bytes: 100 } as TierObject;
+  const block = { position: 0, bytes: 2 ** 32, nextOffset: 1, maxTimestamp: 0, sum: 0 };
+  const refusal = await world.until(start().block("t/0", object, block).catch(String));
+  expect([refusal, bucket.requests]).toEqual([expect.stringContaining("bytes outside it"), 0]);
 });
