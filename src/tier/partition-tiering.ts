@@ -43,7 +43,7 @@ const sweepMs = 6 * 3_600_000;
 /** In one step: other partitions wait for it, and one failed read undoes it. */
 const evictedObjectsMax = 8;
 /** They wait for a commit too, and a leader whose followers' disks are full or hang keeps its term. */
-const commitMsMax = 10_000;
+const commitMs = { usually: 10_000, max: 60_000 } as const;
 
 export interface TieringParts {
   readonly world: World;
@@ -73,6 +73,8 @@ export class PartitionTiering {
   /** Behind the object whose move was tried last: one that the store has lost must not keep the others where they are. */
   #triedEnd = 0;
   #overdue: Fault | null = null;
+  /** How long a commit is waited for: twice as long as the last one took, or no upload would get past a slow "open". */
+  #commitMs: number = commitMs.usually;
 
   /** The partition's replica is ready. */
   constructor(parts: TieringParts, partition: Partition) {
@@ -439,10 +441,16 @@ export class PartitionTiering {
   /** Every write to the partition's log. */
   async #change(propose: () => Promise<Done>): Promise<void> {
     this.#checkTerm();
-    const proposed = propose();
-    const done = await within(this.#parts.world, commitMsMax, proposed);
+    const { world } = this.#parts;
+    const [began, waitMs] = [world.monotonic(), this.#commitMs];
+    const proposed = propose().finally(() => {
+      const ms = 2 * Math.ceil(world.monotonic() - began);
+      // A longer one was stuck, not slow.
+      this.#commitMs = ms > commitMs.max ? commitMs.usually : Math.max(ms, commitMs.usually);
+    });
+    const done = await within(world, waitMs, proposed);
     if (done !== undefined) return void granted(done);
-    const detail = `Cannot tier ${this.logId}: it has not committed a change in ${commitMsMax} ms. The disk of a replica may be full, or hang`;
+    const detail = `Cannot tier ${this.logId}: it has not committed a change in ${waitMs} ms. The disk of a replica may be full, or hang`;
     this.#overdue = new Fault("request_timed_out", detail);
     void proposed.finally(() => (this.#overdue = null));
     throw this.#overdue;

@@ -60,3 +60,17 @@ test("an object is not swept while the entry that names it may still be committe
   expect(site.keys).toBe(2);
   site.readAll();
 });
+
+test("a partition whose every commit takes 15 s is tiered all the same", () => {
+  using site = new TieredSite(1, 1);
+  const change = Reflect.get(Partition.prototype, "changeManifest");
+  using changes = spyOn(Partition.prototype, "changeManifest");
+  changes.mockImplementation(async function (this: Partition, wanted) {
+    await site.time.sleep(15_000);
+    return await change.call(this, wanted);
+  });
+  site.fill(1);
+  site.run(30_000);
+  site.untilEvicted();
+  site.readAll();
+});
