@@ -80,12 +80,13 @@ export async function prune(
   const numbers = await numbersIn(archive);
   // If the newest is damaged, the older ones may be all there is.
   const newest = await archive.manifest(numbers.at(-1)!);
+  const kept = await oldestKept(archive, numbers, before);
+  if (kept === null) return { backups: 0, objects: 0 };
+  // Also where no backup is due: an earlier pruning may have left objects.
   const objects = await archive.objects();
   const listed = new Set(objects.map(({ key }) => key));
   const unlisted = newest.topics.flatMap(objectsOf).filter((one) => !listed.has(objectKey(one)));
   await inLanes(unlisted, async (object) => void (await archive.batches(object)));
-  const kept = await oldestKept(archive, numbers, before);
-  if (kept === null) return { backups: 0, objects: 0 };
   const older = numbers.filter((number) => number < kept);
   // The oldest does not speak for the later ones if it has come late, under the number of the one that they went on from.
   const next = numbers.slice(0, -1).find((number) => number > kept);
@@ -95,7 +96,7 @@ export async function prune(
     for (const object of manifest.topics.flatMap(objectsOf)) needed.add(objectKey(object));
   };
   spare(newest);
-  spare(await archive.manifest(kept));
+  if (kept < newest.number) spare(await archive.manifest(kept));
   if (next !== undefined) spare(await archive.manifest(next).catch(damageOf));
   const dead = objects.filter(({ key, number }) => number <= kept && !needed.has(key));
   if (!isDryRun) {
