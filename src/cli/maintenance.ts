@@ -11,10 +11,10 @@ import { ClusterClient, nodeIdOf, partitionName, type ClusterAnswer } from "./cl
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { byteText, tableLines, timeText } from "./format.ts";
-import { askCluster } from "./node-visits.ts";
 import { seenPart } from "./outcome.ts";
 
 const lookMs = 1_000;
+const patienceMs = 8_000;
 const triesMax = 5;
 /** Of topics, and of one topic's partitions. */
 const shownMax = 12;
@@ -65,7 +65,8 @@ export const removalText = (nodeId: number): string =>
 export async function clusterRebalance({ options, terminal }: Invocation): Promise<number> {
   const { pause, resume } = options;
   if (pause && resume) throw new WrongUsage("Either --pause or --resume");
-  const { nodes } = await askCluster(options);
+  const asker = new ClusterClient(options, { world: systemWorld, patienceMs });
+  const { nodes } = await asker.cluster("local");
   const { json } = await new Client(options).ask(
     "/v1/cluster/rebalance",
     pause || resume ? { method: "PATCH", body: { paused: pause } } : {},
