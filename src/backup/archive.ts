@@ -58,12 +58,18 @@ export class Archive {
   }
 
   /** Of the backups that are there, ascending. A list may lag or have gaps, and a restore would take an older backup, or pruning
-   *  the objects of a young one: so the numbers beside the listed ones are asked for by name. */
+   *  the objects of a young one: so the numbers beside the listed ones are asked for by name; where none is
+   *  listed, those that the objects suggest. */
   async numbers(): Promise<number[]> {
     const keys = await this.#keys("backups/");
     const listed = keys.flatMap((key) => /^backups\/(\d{10})\.json$/.exec(key)?.[1] ?? []);
     const numbers = new Set(listed.map(Number));
-    if (numbers.size === 0 && (await this.#hasBackup(1))) numbers.add(1);
+    if (numbers.size === 0) {
+      // The newest object may be of a run that was killed.
+      const last = (await this.objects()).reduce((max, { number }) => Math.max(max, number), 1);
+      for (const number of new Set([1, last - 1, last]))
+        if (number > 0 && (await this.#hasBackup(number))) numbers.add(number);
+    }
     for (const number of numbers)
       for (const beside of [number - 1, number + 1])
         if (beside > 0 && !numbers.has(beside) && (await this.#hasBackup(beside)))

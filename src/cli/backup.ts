@@ -24,7 +24,7 @@ import { byteText, tableLines, timeText } from "./format.ts";
 import { printEach } from "./outcome.ts";
 
 const followMs = 600_000;
-/** With --follow, after a run that has failed. */
+/** With --follow, after a backup that has failed. */
 const againMsMax = 60_000;
 const unitsMs: Readonly<Record<string, number>> = {
   s: 1_000,
@@ -42,7 +42,7 @@ export async function takeBackups(call: Invocation): Promise<number> {
   // The first run's failure ends --follow too: it is most likely a mistake of setup.
   for (let runs = 0; ; runs += 1) {
     let dueAt = world.monotonic() + (everyMs ?? 0);
-    let step = "This backup";
+    let step: "This backup" | "Pruning" = "This backup";
     try {
       const isFull = options.full && runs === 0;
       said = await withCluster(call, (cluster) =>
@@ -53,7 +53,7 @@ export async function takeBackups(call: Invocation): Promise<number> {
     } catch (thrown) {
       if (runs === 0 || !(thrown instanceof Failure || thrown instanceof Fault)) throw thrown;
       say(call, `${step} has failed, and will be tried again. ${thrown.message}`);
-      dueAt = Math.min(dueAt, world.monotonic() + againMsMax);
+      if (step !== "Pruning") dueAt = Math.min(dueAt, world.monotonic() + againMsMax);
     }
     if (!options.follow) return 0;
     await terminal.pause(Math.max(0, dueAt - world.monotonic()));

@@ -2,6 +2,7 @@
 
 import { afterAll, expect, mock, setDefaultTimeout, spyOn, test } from "bun:test";
 import { rmSync } from "node:fs";
+import { join } from "node:path";
 import { Archive } from "../../src/backup/archive.ts";
 import { FolderStore } from "../../src/backup/folder-store.ts";
 import { manifestKey } from "../../src/backup/manifest.ts";
@@ -77,6 +78,19 @@ test.each([[[1]], [[3]], [[1, 3]], [[1, 2, 3]]])(
   },
 );
 
+test("backups that are not listed at all are found by their objects, also behind a killed run", async () => {
+  using folder = newFolder();
+  for (let i = 0; i < 4; i += 1) await site.backUp(folder, { isFull: true });
+  rmSync(join(folder.path, manifestKey(4)));
+  await prune(folder.archive, keepNewest);
+  const hidden = hiding(folder, [3, 4, 5]);
+  for (const number of [4, 5]) {
+    expect(await site.backUp(hidden, { isFull: true })).toMatchObject({ number });
+    await prune(hidden.archive, keepAll);
+  }
+  expect(await wholeOnes(folder)).toEqual([3, 4, 5]);
+});
+
 test("a store that answers 403 for a key that it lacks takes backups", async () => {
   using folder = newFolder();
   const denying = through(folder, (honest) => ({
@@ -123,7 +137,7 @@ test.each([false, true])(
     for (let i = 0; i < 3; i += 1) await site.backUp(folder);
     await prune(folder.archive, keepNewest);
     await site.backUp(folder, { isFull });
-    await site.backUp(hiding(folder, [3, 4]));
+    await site.backUp(through(folder, () => ({ list: async () => ({ keys: [], cursor: null }) })));
     await prune(folder.archive, keepAll);
     expect(await wholeOnes(folder)).toEqual([1, 3, 4]);
   },
@@ -139,16 +153,21 @@ test("prune deletes nothing while the newest backup lacks an object", async () =
   expect(await folder.archive.numbers()).toEqual([1, 2]);
 });
 
-test("--follow does not call a backup failed because its pruning has", async () => {
+test("--follow neither calls a backup failed nor takes the next sooner because its pruning has failed", async () => {
   using folder = newFolder();
+  const pausesMs: number[] = [];
   const steps = [
     () => spyOn(FolderStore.prototype, "delete").mockRejectedValue(new StoreRefusal(403, "")),
     () => Promise.reject(new Error("enough")),
   ];
   const { err } = await site
     .run(`backup ${folder.path} --follow --keep 0s`, {
-      onPause: async () => void (await steps.shift()!()),
+      async onPause(ms) {
+        pausesMs.push(ms);
+        await steps.shift()!();
+      },
     })
     .finally(() => mock.restore());
   expect(err).toMatch(/Backup 2 .*Pruning has failed/s);
+  expect(pausesMs[1]).toBeGreaterThan(60_000);
 });

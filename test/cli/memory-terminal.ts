@@ -26,7 +26,7 @@ export interface RunOptions {
   /** Called with each line of words. */
   readonly onSay?: (words: string) => void;
   /** Instead of waiting between attempts. */
-  readonly onPause?: () => Promise<void>;
+  readonly onPause?: (ms: number) => Promise<void>;
 }
 
 /** Runs a command line, split at spaces, to its end. */
@@ -49,7 +49,7 @@ export async function runArgs(args: readonly string[], options: RunOptions = {})
     },
     progress: () => undefined,
     input: () => inputOf(options.input ?? ""),
-    pause: () => options.onPause?.() ?? Promise.resolve(),
+    pause: (ms) => options.onPause?.(ms) ?? Promise.resolve(),
     screen: () => options.screen ?? null,
     env: options.env ?? {},
     typed: options.typed === true,
