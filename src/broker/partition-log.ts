@@ -544,12 +544,11 @@ export class PartitionLog {
     question: Question,
     { timeoutMs, mayUndo }: { readonly timeoutMs: number; readonly mayUndo: boolean },
   ): Promise<Answer | Refusal> | null {
-    const { world, nodeId, peers } = this.#parts;
-    const { logId, here } = this;
-    if (leader === nodeId) return here && runHere(verb, question, { world, here, timeoutMs });
+    const [parts, { logId, here }] = [this.#parts, this];
+    if (leader === parts.nodeId) return here && runHere(verb, question, { parts, here, timeoutMs });
     // A batch comes whole: one that is too late once would be so at every try.
     const how = { isPatient: verb.name === verbs.fetch.name, expires: mayUndo };
-    return peers.ask(verb, question, { to: leader, logId, timeoutMs }, how);
+    return parts.peers.ask(verb, question, { to: leader, logId, timeoutMs }, how);
   }
 
   #use(): void {

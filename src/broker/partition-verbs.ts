@@ -67,8 +67,8 @@ export interface Verb<Question, Answer extends { readonly ok: true }> extends Ca
   /** Late, it could undo a later change: it is not tried for a caller that has left (leaving.ts), and it expires on its way
    *  (transport/expiring-calls.ts). Left out: whatever is not repeatable. */
   mayUndo?(question: Question): boolean;
-  /** It waits for a commit, which a leader without a working majority never sees. */
-  readonly commits?: true;
+  /** It waits for a commit, which a leader without a working majority never sees: to do this, as a refusal words it. */
+  readonly commitsTo?: string;
   /** `origin`: the node that asks, unless it is this one. */
   run(
     partition: Partition,
@@ -210,7 +210,7 @@ export const verbs = {
   }),
   deleteRecords: row<{ readonly before: number }, Ok<{ readonly logStartOffset: number }>>({
     name: "delete-records",
-    commits: true,
+    commitsTo: "delete records",
     question: shape({ before: offset }),
     answer: shape({ ok: yes, logStartOffset: offset }),
     // "All there is" would also take what was written since the first try.
@@ -219,7 +219,7 @@ export const verbs = {
   }),
   countOfKey: row<KeyQuestion, Ok<{ readonly count: number }>>({
     name: "count-of-key",
-    commits: true,
+    commitsTo: "look at the keys",
     question: shape({ principal: text, key: text, knownCount: offset }),
     answer: shape({ ok: yes, count: number }),
     repeatable: always,
@@ -230,6 +230,8 @@ export const verbs = {
   }),
   producers: row<object, Ok<{ readonly producers: readonly KnownProducer[] }>>({
     name: "producers",
+    // A sole replica is asked before the first entry of its term is on its disk.
+    commitsTo: "list the producers",
     question: nothingAsked,
     answer: shape({
       ok: yes,
@@ -249,7 +251,7 @@ export const verbs = {
   }),
   endTransaction: row<TransactionMarker, Ok>({
     name: "end-transaction",
-    commits: true,
+    commitsTo: "end a transaction",
     question: shape<TransactionMarker>({
       type: oneOf("commit", "abort"),
       producerId: number,
@@ -264,7 +266,7 @@ export const verbs = {
   /** From level 4 on. */
   settleDoubt: row<Ruling & { readonly isUnderWay: boolean }, Ok>({
     name: "settle-doubt",
-    commits: true,
+    commitsTo: "settle a transaction",
     question: shape({
       type: oneOf("commit", "abort"),
       producerId: number,
@@ -278,7 +280,7 @@ export const verbs = {
   }),
   setFence: row<FenceQuestion, Ok>({
     name: "set-fence",
-    commits: true,
+    commitsTo: "set the fence",
     question: shape({ token: nullable(text), expected: nullable(text), isExpected: flag }),
     answer: done,
     // Either try could come behind another writer's change, and let in again whom that has shut out.
@@ -288,7 +290,7 @@ export const verbs = {
   }),
   setSeal: row<Seal, SealedEnd>({
     name: "set-seal",
-    commits: true,
+    commitsTo: "set the seal",
     question: shape({ epoch: offset, sealed: flag }),
     answer: shape({ ok: yes, offset, isFinal: flag }),
     repeatable: always,
@@ -325,28 +327,40 @@ export const verbs = {
   }),
 } as const;
 
-export const reads: ReadonlySet<object> = new Set([verbs.bounds, verbs.fetch, verbs.findRecord]);
+export const reads: ReadonlySet<object> = new Set([
+  verbs.bounds,
+  verbs.fetch,
+  verbs.findRecord,
+  verbs.producers,
+]);
 
 /** Runs it at the leader on this node. A commit is waited for as long as at another node, and may still come. Never rejects. */
 export async function runHere<Question, Answer extends { readonly ok: true }>(
   verb: Verb<Question, Answer>,
   question: Question,
-  { world, here, timeoutMs }: { world: World; here: Partition; timeoutMs: number },
+  { parts, here, timeoutMs }: HereAsked,
 ): Promise<Answer | Refusal> {
   try {
     const running = verb.run(here, question);
-    if (verb.commits !== true) return await running;
-    return (await within(world, timeoutMs, Promise.resolve(running))) ?? uncommitted;
+    if (verb.commitsTo === undefined) return await running;
+    const answer = await within(parts.world, timeoutMs, Promise.resolve(running));
+    if (answer !== undefined) return answer;
   } catch (thrown) {
     return refusalOf(thrown);
   }
+  const detail = `Cannot ${verb.commitsTo} of ${parts.assignments.nameOf(here.logId)}: no majority of its replicas has written to its disk in time`;
+  if (reads.has(verb)) return refuse("request_timed_out", detail);
+  return refuse("request_timed_out", `${detail}. It may still happen`, { sideEffects: "unknown" });
 }
 
-const uncommitted = refuse(
-  "request_timed_out",
-  "No majority of the partition's replicas has stored the change in time. It may still happen",
-  { sideEffects: "unknown" },
-);
+interface HereAsked {
+  readonly parts: {
+    readonly world: World;
+    readonly assignments: { nameOf(logId: string): string };
+  };
+  readonly here: Partition;
+  readonly timeoutMs: number;
+}
 
 /** Then clients have given up, and a disk that hangs would have every retry held, ms. */
 const soleElectionMs = 30_000;

@@ -98,3 +98,24 @@ test("a change that cannot be committed times out at the leader's node as at any
   const late = { code: "request_timed_out", sideEffects: "unknown" };
   expect(await cluster.until(Promise.all(changes), 11_000)).toMatchObject(changes.map(() => late));
 });
+
+test("what waits for the disk of a sole replica after a start times out, and names its partition", async () => {
+  const cluster = await BrokerCluster.of(1);
+  const node = cluster.node(1);
+  granted(await cluster.until(node.broker.topics.create({ name: "t" })));
+  granted(await cluster.until(cluster.append(1, "t", ["a"])));
+  node.crash();
+  await cluster.until(node.start());
+  node.diskMs.append = 600_000;
+  const { records } = node.broker;
+  const asked = [records.producers("t", 0), records.setFence("t", 0, { token: "x" })];
+  const answers = await cluster.until(Promise.all(asked), 11_000);
+  expect(answers).toMatchObject([
+    { code: "request_timed_out", sideEffects: "none" },
+    { code: "request_timed_out", sideEffects: "unknown" },
+  ]);
+  expect(answers[1]).toHaveProperty(
+    "detail",
+    expect.stringMatching(/^Cannot set the fence of t-0: /),
+  );
+});
