@@ -11,7 +11,7 @@
 // the usual way. Left to others: who leads, and asking again (ordered-appends.ts, partition-log.ts).
 
 import { nearMs, type TripTimes } from "../consensus/liveness/round-trips.ts";
-import { codes, doubted } from "../errors.ts";
+import { codes, doubted, refuse } from "../errors.ts";
 import type { AppendOutcome, PartitionBounds } from "../partition/append.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Partitions } from "../partition/partitions.ts";
@@ -38,10 +38,21 @@ export interface SecondVoterParts {
 type AskedLeader = Required<Asked>;
 type Body = Pick<CallRequest, "body" | "release" | "flow">;
 
+/** The way of one log's appends that are under way. */
+interface Route {
+  /** 0: none. */
+  readonly relay: number;
+  underWay: number;
+  /** Appends that are to take another way, in order. */
+  readonly held: (() => void)[];
+}
+
+const heldTooLong = refuse("request_timed_out", "Cannot append: earlier appends got no answer");
+
 export class SecondVoter {
   readonly #parts: SecondVoterParts;
-  /** By log. Appends keep their way while one is under way, or they could pass each other. Relay 0: none. */
-  readonly #routes = new Map<string, { readonly relay: number; underWay: number }>();
+  /** By log. Appends keep their way while one is under way, or they could pass each other. */
+  readonly #routes = new Map<string, Route>();
   /** By node, monotonic ms. */
   readonly #restsUntil = new Map<number, number>();
   /** Answered after one trip, and those that had to ask again. */
@@ -52,20 +63,20 @@ export class SecondVoter {
   }
 
   /** As asking the leader, by the quickest way. Never rejects. */
-  async append(question: AppendQuestion, asked: AskedLeader, body: Body): Promise<AppendOutcome> {
-    const { peers, world } = this.#parts;
-    const route = this.#routes.get(asked.logId) ?? { relay: this.#relayFor(asked), underWay: 0 };
-    this.#routes.set(asked.logId, route);
-    route.underWay += 1;
-    const { relay } = route;
-    const isDirect = relay === 0 || relay === asked.to || this.#rests(relay);
-    const outcome = await (isDirect
-      ? this.appendAsVoter(question, asked, body)
-      : peers.ask(appendCall, { ...question, relayTo: asked.to }, { ...asked, to: relay }, body));
-    if (--route.underWay === 0) this.#routes.delete(asked.logId);
-    if (!isDirect && !outcome.ok && codes[outcome.code].retryable)
-      this.#restsUntil.set(relay, world.monotonic() + relayRestMs);
-    return outcome;
+  append(question: AppendQuestion, asked: AskedLeader, body: Body): Promise<AppendOutcome> {
+    const { world } = this.#parts;
+    const route = this.#routes.get(asked.logId);
+    if (route === undefined || (route.held.length === 0 && !this.#rests(route.relay)))
+      return this.#send(question, asked, body);
+    const until = world.monotonic() + asked.timeoutMs;
+    return new Promise((resolve) => {
+      route.held.push(() => {
+        const timeoutMs = until - world.monotonic();
+        if (timeoutMs > 0) return resolve(this.#send(question, { ...asked, timeoutMs }, body));
+        body.release?.();
+        resolve(heldTooLong);
+      });
+    });
   }
 
   /** As append(), through nobody else. */
@@ -75,7 +86,9 @@ export class SecondVoter {
     body: Body,
   ): Promise<AppendOutcome> {
     const { peers } = this.#parts;
-    const here = question.acks === "all" ? this.voterHere(asked) : null;
+    // Who copies a log asks the leader for its end, and goes on there.
+    const mayCount = question.acks === "all" && question.conditions?.copiedIn === undefined;
+    const here = mayCount ? this.voterHere(asked) : null;
     if (here === null) return await peers.ask(appendCall, question, asked, body);
     const answer = await peers.ask(appendCall, { ...question, asVoter: true }, asked, body);
     if (!answer.ok || answer.leaderAck === undefined) return answer;
@@ -106,6 +119,29 @@ export class SecondVoter {
     const { partitions, trips, nodeId } = this.#parts;
     const here = (trips.tripMs(to) ?? 0) < nearMs ? null : partitions.opened(logId);
     return here?.replica.members.voters.some((one) => one.nodeId === nodeId) === true ? here : null;
+  }
+
+  async #send(question: AppendQuestion, asked: AskedLeader, body: Body): Promise<AppendOutcome> {
+    const { peers, world } = this.#parts;
+    const { logId } = asked;
+    const route = this.#routes.get(logId) ?? {
+      relay: this.#relayFor(asked),
+      underWay: 0,
+      held: [],
+    };
+    this.#routes.set(logId, route);
+    route.underWay += 1;
+    const { relay } = route;
+    const isDirect = relay === 0 || relay === asked.to;
+    const outcome = await (isDirect
+      ? this.appendAsVoter(question, asked, body)
+      : peers.ask(appendCall, { ...question, relayTo: asked.to }, { ...asked, to: relay }, body));
+    if (!isDirect && !outcome.ok && codes[outcome.code].retryable)
+      this.#restsUntil.set(relay, world.monotonic() + relayRestMs);
+    if (--route.underWay > 0) return outcome;
+    this.#routes.delete(logId);
+    for (const send of route.held) send();
+    return outcome;
   }
 
   #relayFor(asked: AskedLeader): number {

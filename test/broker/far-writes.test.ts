@@ -88,6 +88,32 @@ describe("the second voter", () => {
     await cluster.world.run(50);
     expect(await cluster.until(write(4), 1_000)).toMatchObject({ baseOffset: 1 });
   });
+
+  test("an append that leaves its relay out does not pass one that went through it", async () => {
+    const { cluster, write, timed } = await regions(secondVoter);
+    const picky = { name: "u", replicas: [[1, 2, 3]], configs: { "min.insync.replicas": "4" } };
+    must(await cluster.until(cluster.broker(4).topics.create(picky)));
+    await cluster.until(cluster.append(1, "u", ["v"]));
+    await cluster.until(cluster.read(4, "u"));
+    cluster.network.delay(4, 2, { minMs: 20, maxMs: 20 });
+    const refused = cluster.append(4, "u", ["v"]);
+    const second = refused.then(() => write(4));
+    await cluster.world.run(tripMs + 15);
+    const answers = await cluster.until(Promise.all([refused, write(4), second]));
+    expect(answers).toMatchObject([{ ok: false }, { baseOffset: 1 }, { baseOffset: 2 }]);
+    expect(await timed(write(4))).toMatchObject({ trips: 2 });
+  });
+});
+
+test("a neighbour that has not heard of its replica yet does not call it current", async () => {
+  const { cluster } = await regions();
+  cluster.node(2).diskMs.append = 4_000;
+  must(await cluster.until(cluster.broker(4).topics.create({ name: "u", replicas: [[1, 2, 3]] })));
+  must(await cluster.until(cluster.append(1, "u", ["v"])));
+  expect(cluster.broker(2).topics.named("u")).toBeNull();
+  expect(await cluster.until(cluster.broker(4).records.age("u", [0]))).toMatchObject({
+    ms: Infinity,
+  });
 });
 
 test("acks=all-regions waits for every region, also when it is repeated", async () => {

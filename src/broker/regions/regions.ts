@@ -66,8 +66,11 @@ export class Regions {
     calls.serve(ageCall.name, async ({ head }) => {
       const { logIds } = ageCall.question(head, ageCall.name);
       const known = logIds.filter((logId) => assignments.of(logId).length > 0);
-      const ageMs = await this.#ageHere(known.map((logId) => logs.log(logId)));
-      return { head: { ok: true, ageMs: ageMs < Infinity ? ageMs : null } };
+      const asked = known.map((logId) => logs.log(logId));
+      const ageMs = await this.#ageHere(asked);
+      // The asker's metadata may be ahead: the replica could be here, and empty, when its read comes.
+      const hasAll = asked.filter(({ here }) => here !== null).length === logIds.length;
+      return { head: { ok: true, ageMs: hasAll && ageMs < Infinity ? ageMs : null } };
     });
   }
 
