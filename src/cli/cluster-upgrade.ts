@@ -66,10 +66,12 @@ async function change(
 
 /** "2; level 3 waits for node 1 and 4" */
 export function levelText({ level, next, missing, held, risesAt }: LevelRow): string {
-  if (next === null) return `${level}, the newest that any node can do`;
-  if (missing.length > 0) return `${level}; level ${next} waits for node ${missing.join(" and ")}`;
-  if (held || risesAt === null)
-    return `${level}; every node can do ${next}, and it is held until: rivulet cluster upgrade --finish`;
+  const hold = "is held until: rivulet cluster upgrade --finish";
+  if (next === null)
+    return `${level}, the newest that any node can do${held ? `; the next ${hold}, once all can do it` : ""}`;
+  if (missing.length > 0)
+    return `${level}; level ${next} waits for node ${missing.join(" and ")}${held ? `, and ${hold}` : ""}`;
+  if (held || risesAt === null) return `${level}; every node can do ${next}, and it ${hold}`;
   const left = Math.max(0, risesAt - systemWorld.now());
   return `${level}; every node can do ${next}, and it rises in ${timeText(left)}. Until then each can go back`;
 }

@@ -43,6 +43,11 @@ export class RollingRestart {
 
   /** `order`: all members. Rejects with Failure, which says how far it came. */
   async run(template: string, order: readonly NodeRow[]): Promise<void> {
+    const members = order.map(({ nodeId }) => nodeId).sort((a, b) => a - b);
+    // A slip of the finger would restart the very node that was to be spared.
+    const unknown = this.#without.find((nodeId) => !members.includes(nodeId));
+    if (unknown !== undefined)
+      throw new Failure(`Cannot leave node ${unknown} out: the members are ${members.join(", ")}`);
     const nodes = order.filter(({ nodeId }) => !this.#without.includes(nodeId));
     const commands = nodes.map((node) => commandFor(template, node));
     if (new Set(commands).size < commands.length)

@@ -387,6 +387,13 @@ describe("cluster upgrade", () => {
     );
   });
 
+  test("tells of a hold also before every node can do the next level", async () => {
+    expect(await told({ held: true })).toContain("can do; the next is held until");
+    expect(await told({ next: 3, missing: [1], held: true })).toContain(
+      "node 1, and is held until",
+    );
+  });
+
   test("--plan goes region by region, and to the controller's leader last", async () => {
     const [a, b] = [{ region: "a" }, { region: "b" }];
     const nodes = [node(1, b), node(2, a), node(3, b), node(4)];

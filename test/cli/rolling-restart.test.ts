@@ -123,6 +123,12 @@ test.concurrent("it does not begin while a node is down, unless that is left out
   );
 });
 
+test("it restarts no node if one that is to be left out is no member", async () => {
+  const { code, err, story } = await upgrade({}, "--without", "33");
+  expect({ code, story }).toEqual({ code: 1, story: "" });
+  expect(err).toContain("Cannot leave node 33 out: the members are 1, 2, 3");
+});
+
 test("it ends with the nodes that run the same version as before", async () => {
   const { err } = await upgrade({
     nodes: (story: string) => [node(1), node(2, { version: story.includes("ran") ? "2" : "1" })],
