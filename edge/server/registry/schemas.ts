@@ -31,10 +31,10 @@ async function getSchema(call: RegistryCall) {
   const wantsMaxId = call.flag("fetchMaxId");
   if (wantsMaxId) await call.registry.current();
   const pick = (one: RegistryState) => named(call, one).find(call.shows);
-  const subject = call.query.get("subject") ?? "";
+  const subject = askedBy(call);
   const { state, found = noSchema(call, state) } = await (call.params.guid === undefined
     ? call.registry.find(pick, subject)
-    : call.registry.findGuid(pick, qualify(subject, call.context)));
+    : call.registry.findGuid(pick, subject));
   const json = await call.versionJson(state, found);
   const maxId = wantsMaxId ? state.maxIds.get(contextOf(found.subject)) : undefined;
   return { ...json, id: undefined, deleted: undefined, maxId };

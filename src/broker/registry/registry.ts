@@ -84,12 +84,12 @@ export class Registry implements SchemaLookup {
   }
 
   /** For what never changes once it is there. Needs no leader if `pick` finds something in memory; if `subject` is
-   *  given, something of that name: the same id may have come to it in another context. */
+   *  given, an id that this very subject has: any other may have come to it since, for another context's schema. */
   async find(pick: (state: RegistryState) => Version | undefined, subject = "") {
     const known = this.#log.recent();
     const found = pick(known);
-    const { name } = splitSubject(resolveAlias(known, subject));
-    const isNamed = (one: Version) => name === "" || splitSubject(one.subject).name === name;
+    const meant = resolveAlias(known, qualify(subject));
+    const isNamed = (one: Version) => one.subject === meant || splitSubject(meant).name === "";
     if (found !== undefined && known.withId(found.id).some(isNamed)) return { state: known, found };
     const state = await this.current();
     return { state, found: pick(state) };

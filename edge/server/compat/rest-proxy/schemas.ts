@@ -62,7 +62,9 @@ export async function resolveSchema(
   authorize(named);
   const isByNumber = (wanted.id ?? wanted.version) !== undefined;
   const pick = (state: RegistryState) => versionIn(state, resolveAlias(state, named), wanted);
-  const state = isByNumber ? (await registry.find(pick)).state : await registry.current();
+  // Not by a version's number: that is given again after a permanent deletion.
+  const state =
+    wanted.id === undefined ? await registry.current() : (await registry.find(pick)).state;
   const subject = resolveAlias(state, named);
   if (subject !== named) authorize(subject);
   const version = wanted.source ? await register(http, subject, wanted.source) : pick(state);
