@@ -30,7 +30,7 @@ import { baseOffsetAt, batchBytesAt, field } from "../records/batch-layout.ts";
 import { isControlAt, markerAt } from "../records/control-batch.ts";
 import { isLossAt } from "../records/loss-batch.ts";
 import { openRecords } from "../records/record-iterator.ts";
-import type { World } from "../world.ts";
+import type { Timer, World } from "../world.ts";
 import { Deadlines } from "./deadlines.ts";
 import type {
   Decision,
@@ -50,7 +50,7 @@ import { StateTable, type Changes } from "./state-table.ts";
 const confirmMs = 5_000;
 /** After a batch that could not be written: how soon the machine tries to take over again, ms. */
 const resumeMs = 100;
-/** A batch that is not committed after so long counts as failed at the next request, ms. Callers have given up by then, and
+/** A batch that is not committed after so long counts as failed, ms. A caller on this node has no other time limit, and
  *  while a disk hangs each retry would keep a place among the calls of other nodes, or a transaction's batch that no quota counts. */
 const commitMsMax = 30_000;
 /** A log is cut when it has so many bytes at least ... */
@@ -99,6 +99,8 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
   #resign: (() => void) | null = null;
   /** Oldest first. */
   #written: Written<T>[] = [];
+  /** Due no later than the oldest of those fails. One for many batches: it is not cancelled when they are committed. */
+  #overdue: Timer | null = null;
   readonly #waiting = new Map<Ticket, (answer: T["answer"] | Refusal) => void>();
   #tickets = 0;
   /** Time of the newest decision, ms since the epoch. */
@@ -183,8 +185,6 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
   #moment(): Moment<T> | Refusal {
     const partition = this.#partition;
     if (partition === null) return notLeading;
-    const oldestAt = this.#written[0]?.at ?? Infinity;
-    if (this.#parts.world.monotonic() - oldestAt > commitMsMax) this.#fail(uncommitted);
     if (this.#memory === null) this.#takeOver();
     if (this.#memory === null) return notReady;
     return { ...this.#now(partition), memory: this.#memory };
@@ -284,11 +284,21 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
     };
     this.#states.propose(changes);
     this.#written.push(written);
+    if (this.#overdue === null) this.#watchOldest();
     partition.submit(request, (outcome) => {
       if (!outcome.ok && this.#written.includes(written)) this.#fail(outcome);
       answer?.(outcome);
     });
     return this.#written.includes(written);
+  }
+
+  #watchOldest(): void {
+    const { world } = this.#parts;
+    this.#overdue = null;
+    if (this.#written.length === 0) return;
+    const leftMs = Math.ceil(this.#written[0].at + commitMsMax - world.monotonic());
+    if (leftMs <= 0) this.#fail(uncommitted);
+    else this.#overdue = world.setTimer(leftMs, () => this.#watchOldest());
   }
 
   /** The machine decides nothing until it has taken over again. */
@@ -313,6 +323,8 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
   #drop(refusal: Refusal): void {
     this.#memory = null;
     this.#written = [];
+    this.#overdue?.cancel();
+    this.#overdue = null;
     this.#states.drop();
     this.#deadlines.clear();
     const waiting = [...this.#waiting.values()];

@@ -48,6 +48,18 @@ test("a request does not wait for ever for a sole voter whose disk hangs at its 
 });
 
 describe("when a batch cannot be written", () => {
+  test("behind a disk that hangs, who waits hears so also if nobody else asks", async () => {
+    const bench = new CoordinatorBench(locks);
+    await bench.ask(lock("door", "ana"));
+    await bench.world.run(10_000);
+    bench.journal.flushMs = 600_000;
+    const began = bench.world.monotonic();
+    const asked = [lock("gate", "ana"), ownerOf("door")].map((one) => bench.coordinator.ask(one));
+    const late = { code: "coordinator_load_in_progress", sideEffects: "unknown" };
+    expect(await bench.world.until(Promise.all(asked), 31_000)).toMatchObject([late, late]);
+    expect(bench.world.monotonic() - began).toBeGreaterThanOrEqual(30_000);
+  });
+
   test("everybody who waits hears so, and what was decided on it is gone", async () => {
     const bench = new CoordinatorBench(locks);
     await bench.ask(lock("door", "ana"));
