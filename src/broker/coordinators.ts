@@ -135,6 +135,7 @@ export function groupVerbs(parts: CoordinatorsParts): GroupVerbs {
       return mayDiffer ? undisputed(parts, told as Committed) : told;
     },
     list: (how) => listAll(parts, how, ({ groups }) => groups),
+    listOwn: () => listOwn(parts),
     configured: (how) => listAll(parts, how, ({ configured }) => configured),
     coordinatorOf: (groupId) => coordinatorOf(parts, offsetsTopic, groupId),
   };
@@ -244,7 +245,7 @@ export async function askCoordinator(
 type Listed = Extract<AnswerOf<"listGroups">, { readonly ok: true }>;
 
 async function listAll<T>(
-  { world, topics, cluster }: CoordinatorsParts,
+  { topics, cluster }: CoordinatorsParts,
   { where, query }: Parameters<GroupVerbs["list"]>[0],
   pick: (listed: Listed) => readonly T[],
 ): Promise<readonly T[] | Refusal> {
@@ -254,10 +255,9 @@ async function listAll<T>(
   const request: RequestOf<"listGroups"> = {
     kind: "listGroups",
     groupId: "",
-    // Mirrors and backups rely on the full list. Metrics must not wait at a node that is cut off.
+    // Mirrors and backups rely on the full list.
     ...(whole ? { query: whole } : { confirms: where === "anywhere" }),
   };
-  if (where === "own") return (await askOwnCoordinators(world, topic, request)).flatMap(pick);
   const told = await askEveryCoordinator<Listed>(topic, request, scopeAt(cluster, where));
   return "ok" in told ? told : told.flatMap(pick);
 }
@@ -295,12 +295,16 @@ export async function askEveryCoordinator<Answer extends { readonly ok: true }>(
   return own.find((one) => !one.ok) ?? (own as Answer[]);
 }
 
-/** Without those that refuse or are silent, as one does that cannot commit. */
-async function askOwnCoordinators(world: World, topic: Topic | null, request: object) {
+async function listOwn({ world, topics }: CoordinatorsParts): ReturnType<GroupVerbs["listOwn"]> {
+  // Metrics must not wait at a node that is cut off.
+  const request: RequestOf<"listGroups"> = { kind: "listGroups", groupId: "", confirms: false };
+  const logs = logsOf(topics.byName(offsetsTopic));
   const told = await Promise.all(
-    logsOf(topic).map((log) => within(world, ownMs, askInScope(log, request, "own"))),
+    logs.map((log) => within(world, ownMs, askInScope(log, request, "own"))),
   );
-  return told.filter((one) => one?.ok === true) as Listed[];
+  const own = told.filter((one) => one !== null);
+  const lists = own.filter((one) => one?.ok === true) as Listed[];
+  return { groups: lists.flatMap(({ groups }) => groups), isPartial: lists.length < own.length };
 }
 
 function logsOf(topic: Topic | null): readonly PartitionLog[] {

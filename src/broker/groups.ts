@@ -33,11 +33,13 @@ export interface GroupVerbs {
     request: RequestOf<K>,
     how: { readonly where: Where },
   ): Promise<AnswerOf<K>>;
-  /** With a query: a page of each coordinator, one behind the other. "own" leaves out coordinators that do not tell. */
+  /** With a query: a page of each coordinator, one behind the other. */
   list(how: {
-    readonly where: Scope;
+    readonly where: Where;
     readonly query?: GroupQuery;
   }): Promise<readonly ListedGroup[] | Refusal>;
+  /** What this node coordinates, within seconds. `isPartial`: a coordinator refused or was silent, as one does that cannot commit. */
+  listOwn(): Promise<{ readonly groups: readonly ListedGroup[]; readonly isPartial: boolean }>;
   /** Names with configs of their own, where `list` would find the groups. */
   configured(how: { readonly where: Where }): Promise<readonly string[] | Refusal>;
   /** The node that coordinates the group; its partition's leader is elected when there is none. A node that is cut off guesses. */

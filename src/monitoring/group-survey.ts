@@ -22,6 +22,8 @@ export interface SurveyedGroups {
   /** Coordinated here, told of or not. */
   readonly count: number;
   readonly groups: readonly GroupLag[];
+  /** A coordinator did not tell: a group that is missing may still be behind. */
+  readonly isPartial: boolean;
 }
 
 export interface GroupLag extends Pick<GroupOverview, "partitions" | "lag" | "lagMs"> {
@@ -43,12 +45,17 @@ interface SurveyParts {
 
 export class GroupSurvey {
   readonly #parts: SurveyParts;
-  #last: SurveyedGroups = { count: 0, groups: [] };
+  #last: SurveyedGroups = { count: 0, groups: [], isPartial: true };
   #underWay: Promise<void> | null = null;
   #restsUntil = 0;
 
   constructor(parts: SurveyParts) {
     this.#parts = parts;
+  }
+
+  /** Of what read() has told last. */
+  get isPartial(): boolean {
+    return this.#last.isPartial;
   }
 
   /** A fresh survey, or the one before while that takes long. Never rejects. */
@@ -65,6 +72,7 @@ export class GroupSurvey {
     this.#last = await surveyGroups(this.#parts).catch(() => ({
       count: 0,
       groups: [],
+      isPartial: true,
     }));
     const size = this.#last.groups.reduce((sum, { partitions }) => sum + 1 + partitions.length, 0);
     this.#restsUntil = world.monotonic() + Math.min(size * restMsEach, restMsMax);
@@ -72,15 +80,17 @@ export class GroupSurvey {
 }
 
 async function surveyGroups(parts: SurveyParts): Promise<SurveyedGroups> {
-  const listed = await parts.broker.groups.list({ where: "own" });
-  const names = "ok" in listed ? [] : listed.map(({ groupId }) => groupId).sort();
+  const listed = await parts.broker.groups.listOwn();
+  let { isPartial } = listed;
+  const names = listed.groups.map(({ groupId }) => groupId).sort();
   const wanted = names.slice(0, groupsMax);
   const groups: GroupLag[] = [];
   for (const some of portions(wanted, groupsAtOnce)) {
     for (const overview of await groupOverviews(parts, some))
       if (!("ok" in overview)) groups.push(lagOf(overview));
+      else if (overview.code !== "group_id_not_found") isPartial = true;
   }
-  return { count: names.length, groups };
+  return { count: names.length, groups, isPartial };
 }
 
 function lagOf({ group: { groupId }, members, partitions, lag, lagMs }: GroupOverview): GroupLag {

@@ -57,6 +57,7 @@ export class Monitor {
           .filter((node) => node.nodeId !== nodeId)
           .map((node) => ({ nodeId: node.nodeId, isReached: node.state === "up" })),
       samples: () => this.#watchedSamples(),
+      isPartial: () => this.#groups.isPartial,
     });
   }
 

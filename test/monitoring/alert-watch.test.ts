@@ -25,7 +25,10 @@ class Watches {
   readonly broken = new Set<number>();
   /** The rule whose alerts the receiver does not take. */
   refused = "";
-  lagSeconds = 0;
+  /** null: the group has no sample. */
+  lagSeconds: number | null = 0;
+  /** Nodes with a coordinator that does not tell. */
+  readonly partial = new Set<number>();
   hasWebhook = true;
   isAlertmanager = false;
 
@@ -60,6 +63,7 @@ class Watches {
       ask: async (to) =>
         this.older.has(to) || this.slow.has(to) ? null : await this.running.get(to)!.report(),
       samples: () => Promise.resolve(this.#samplesOf(nodeId)),
+      isPartial: () => this.partial.has(nodeId),
       log: () => undefined,
     });
     this.running.set(nodeId, watch);
@@ -90,7 +94,7 @@ class Watches {
     const peers = this.#peersOf(own);
     const values = {
       rivulet_majority_lost: Number(!peers.some(({ isReached }) => isReached)),
-      rivulet_group_lag_seconds: this.lagSeconds,
+      ...(this.lagSeconds !== null && { rivulet_group_lag_seconds: this.lagSeconds }),
       rivulet_disk_full: Number(this.fullDisks.has(own)),
     };
     const ofPeers = peers.flatMap(({ nodeId: node, isReached }) =>
@@ -248,3 +252,21 @@ test("a group that falls back no further is shown with its lag of now, not that 
   await watches.world.run(minute);
   expect((await shown)[0].summary).toContain("6000 seconds");
 });
+
+test.each([1, 3])(
+  "a group's alert stays while a coordinator of node %d does not tell",
+  async (id) => {
+    const watches = await Watches.start();
+    for (const seconds of [400, 500, 600, 700]) {
+      watches.lagSeconds = seconds;
+      await watches.world.run(minute);
+    }
+    expect(await watches.hears(0)).toEqual(["+ConsumerBehind"]);
+    watches.lagSeconds = null;
+    watches.partial.add(id);
+    expect(await watches.hears(5 * minute)).toEqual([]);
+    // The group is gone.
+    watches.partial.clear();
+    expect(await watches.hears(minute)).toEqual(["-ConsumerBehind"]);
+  },
+);

@@ -100,6 +100,7 @@ test("a coordinator that cannot commit does not freeze the lags of its node's ot
     ["sound", 0],
     ["stuck", 0],
   ]);
+  expect(survey.isPartial).toBe(false);
 
   for (const nodeId of [2, groups.stuck]) cluster.node(nodeId).diskMs.append = 3_600_000;
   void commitStart(broker, "stuck", ["u"]);
@@ -109,6 +110,7 @@ test("a coordinator that cannot commit does not freeze the lags of its node's ot
     must(await cluster.until(cluster.append(1, "t", ["a"])));
     await lags();
     expect(await lags()).toEqual([["sound", at + 1]]);
+    expect(survey.isPartial).toBe(true);
   }
 }, 60_000);
 

@@ -25,7 +25,7 @@ export interface Alert {
 /** One round's findings. */
 export interface Round {
   readonly findings: readonly Finding[];
-  /** Every node has answered: what has no finding is gone, and not merely unheard of. */
+  /** Every node has answered in full: what has no finding is gone, and not merely unheard of. */
   readonly isWhole: boolean;
   /** ms since the epoch. */
   readonly now: number;

@@ -31,6 +31,8 @@ export interface NodeReport {
   readonly nodeId: number;
   /** Each with the label `instance`. */
   readonly samples: readonly Sample[];
+  /** Some of them are missing because they cannot be told now. */
+  readonly isPartial?: boolean;
   readonly book: readonly Alert[];
   /** null: it has no webhook. `since`: ms since the epoch. */
   readonly speaker: { readonly since: number; readonly isFailing: boolean } | null;
@@ -48,6 +50,8 @@ export interface AlertWatchParts {
   readonly ask: (nodeId: number) => Promise<NodeReport | null>;
   /** Of this node, with the label `instance`. */
   readonly samples: () => Promise<readonly Sample[]>;
+  /** As in NodeReport, of the last of those. */
+  readonly isPartial: () => boolean;
   readonly log: (level: "info" | "warn", message: string, fields: Record<string, unknown>) => void;
 }
 
@@ -140,7 +144,8 @@ export class AlertWatch {
     const { nodeId, webhook, world } = this.#parts;
     const isFailing = world.monotonic() - this.#failedAt < stepBackMs;
     const speaker = webhook === null ? null : { since: this.#since, isFailing };
-    return { nodeId, samples: this.#samples, book: this.#told.entries, speaker };
+    const isPartial = this.#parts.isPartial();
+    return { nodeId, samples: this.#samples, isPartial, book: this.#told.entries, speaker };
   }
 
   #run(): Promise<void> {
@@ -178,7 +183,8 @@ export class AlertWatch {
     const samples = reports.flatMap((report) => report.samples);
     this.#findings = evaluation.step(samples, world.monotonic() / 1_000);
     const now = world.now();
-    const round = { findings: this.#findings, isWhole: !others.includes(null), now };
+    const isWhole = !others.includes(null) && !reports.some(({ isPartial }) => isPartial);
+    const round = { findings: this.#findings, isWhole, now };
     for (const { book } of reports) this.#told.note(book, now);
     this.#shown.note(this.#told.firing, now);
     this.#shown.note(this.#shown.news(round), now);
