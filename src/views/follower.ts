@@ -32,6 +32,7 @@ const sliceBytes = 1_048_576;
 const unusedMsMax = 600_000;
 const readerWaitMsMax = 10_000;
 const againMs = 250;
+const lookMs = 2_000;
 /** With less, a copy may be stale before its first page has come, and be made anew without ever leaving the thread. */
 const trustMsMin = 500;
 /** A damaged record fails in the same way until compaction takes it, and each try may hold the thread. */
@@ -49,6 +50,9 @@ export class Follower {
   #askedAt = 0;
   #isFollowing = false;
   #trouble: unknown = null;
+  /** This node does not hear of what is written, as of the last look. */
+  #isApart = false;
+  #nextLookAt = 0;
   /** By partition, the highest that a page has told. */
   #logEnds: readonly number[] = [];
 
@@ -87,6 +91,12 @@ export class Follower {
     return isPastIncarnation(this.#parts.broker.topics, this.copy.incarnation);
   }
 
+  /** Whether the changelog may be going on without this copy. It never waits: it looks again for the next caller. */
+  mayStandStill(): boolean {
+    if (this.#parts.world.monotonic() >= this.#nextLookAt) void this.#look();
+    return this.#trouble !== null || this.#isApart;
+  }
+
   /** By the changelog's configs as they are now. */
   get trustMs(): number {
     const { broker, topic } = this.#parts;
@@ -119,6 +129,16 @@ export class Follower {
       `This node's copy ${state} the app's changelog. ${troubleText(this.#parts.topic, this.#trouble)}`.trim(),
       { cause: this.#trouble },
     );
+  }
+
+  /** As for the tail of a topic: among regions, readers stay at home. */
+  async #look(): Promise<void> {
+    const { broker, world, topic } = this.#parts;
+    const isApart = async () =>
+      (await broker.records.cutOff(topic, [])) !== null || (await broker.records.lags(topic, []));
+    this.#nextLookAt = Infinity;
+    this.#isApart = !broker.cluster.spansRegions() && (await isApart().catch(() => true));
+    this.#nextLookAt = world.monotonic() + lookMs;
   }
 
   async #follow(): Promise<void> {

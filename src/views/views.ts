@@ -40,7 +40,7 @@ export interface HeldView extends ViewTable {
 const sweepMs = 60_000;
 /** SQLite begins its WAL anew only while nobody reads, and pull queries may overlap without end. */
 const walBytesMax = 256 * 1_048_576;
-/** A tail waits so long for a view that is gone, as it is for a moment after a reset. */
+/** A tail waits so long for a view that is gone, as it is for a moment after a reset, or whose copy stands still. */
 const absenceMsMax = 30_000;
 const quietMs = 5_000;
 /** What one tail may remember of its rows, and all together. */
@@ -180,7 +180,7 @@ export class Views {
       rmSync(dirname(this.#db.path), { recursive: true, force: true });
   }
 
-  /** Asks no leader while the table is the same. A new one must first reach the changelog's end. */
+  /** Asks no leader while the table is the same and is followed. Else it must first reach the changelog's end, or silence would pass for no change. */
   async #again<T>(
     last: Pick<HeldView, "name" | "follower" | "build"> & { signal: AbortSignal },
     look: (view: HeldView) => Promise<T>,
@@ -189,7 +189,7 @@ export class Views {
     const { name, follower, build, signal } = last;
     for (const until = world.monotonic() + absenceMsMax; ; await pause(world, 250, signal)) {
       try {
-        if (!follower.isDeleted) {
+        if (!follower.isDeleted && !follower.mayStandStill()) {
           await follower.enter([], signal);
           try {
             const view = this.#tableOf(name, follower);
