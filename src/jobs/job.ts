@@ -82,6 +82,10 @@ export interface Specs<Config = unknown> {
   readonly offset: number;
 }
 
+/** Of what list() gave: another after each change of them. */
+export const versionOf = (specs: readonly JobSpec[]): string =>
+  specs.map(({ name, revision }) => `${name}\n${revision}`).join("\n");
+
 /** Of several jobs of one kind. */
 export interface JobsChange {
   /** What list() gave. */

@@ -10,6 +10,7 @@ import { Fault } from "../errors.ts";
 import { shareLeft } from "../fair-share.ts";
 import { sleep, type World } from "../world.ts";
 import type { JobName, JobsChange, JobSpec, NewJob, Specs } from "./job.ts";
+import { versionOf } from "./job.ts";
 import type { JobKind } from "./kinds.ts";
 import { jobKey, JobTable, placesRecord, specRecord } from "./job-table.ts";
 import { plan, type PlannedNode } from "./placement.ts";
@@ -171,9 +172,6 @@ export function specOf(table: JobTable, job: JobName): JobSpec {
 
 const specsOf = (all: Iterable<JobSpec>, kind: JobKind): JobSpec[] =>
   [...all].filter((spec) => spec.kind === kind).sort((a, b) => (a.name < b.name ? -1 : 1));
-
-const versionOf = (specs: readonly JobSpec[]): string =>
-  specs.map(({ name, revision }) => `${name}\n${revision}`).join("\n");
 
 const removalOf = (job: JobName): TextRecord[] => [specRecord(job, null), placesRecord(job, null)];
 

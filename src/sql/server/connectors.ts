@@ -2,7 +2,7 @@
 
 import { Fault } from "../../errors.ts";
 import type { TaskContext } from "../../jobs/task.ts";
-import { fail } from "../errors.ts";
+import { fail, SqlError } from "../errors.ts";
 import type { Statement } from "../syntax.ts";
 import type { ConnectorFacts, Outcome, PluginFacts } from "./events.ts";
 
@@ -30,17 +30,24 @@ export async function connectorStatement(
   }
   const { name } = statement as { name: string };
   const connector = connectors.find(({ info }) => info.name === name);
-  if (statement.kind === "createConnector")
-    return connector !== undefined && statement.ifNotExists
-      ? warning(`The connector ${name} exists`)
-      : await create(context, statement);
-  if (connector === undefined) {
-    const message = `The connector ${name} does not exist`;
-    return statement.kind === "dropConnector" && statement.ifExists
-      ? warning(message)
-      : fail("unknown_source", message);
+  const [exists, isMissing] = [
+    `The connector ${name} exists`,
+    `The connector ${name} does not exist`,
+  ];
+  if (statement.kind === "createConnector") {
+    if (!statement.ifNotExists) return await create(context, statement);
+    if (connector !== undefined) return warning(exists);
+    return await create(context, statement).catch(warningAt("already_exists", exists));
   }
+  const mayLack = statement.kind === "dropConnector" && statement.ifExists;
+  if (connector === undefined)
+    return mayLack ? warning(isMissing) : fail("unknown_source", isMissing);
   if (statement.kind === "describe") return { listing: { of: "connector", connector } };
+  const dropped = drop(context, name);
+  return await (mayLack ? dropped.catch(warningAt("unknown_source", isMissing)) : dropped);
+}
+
+async function drop(context: TaskContext, name: string): Promise<Outcome> {
   await ask(context, `DELETE /connectors/${encodeURIComponent(name)}`);
   const entity = { "@type": "drop_connector", connectorName: name };
   return { message: `Dropped the connector ${name}`, listing: { of: "outcome", entity } };
@@ -65,6 +72,14 @@ const warning = (message: string): Outcome => ({
   listing: { of: "outcome", entity: { "@type": "warning_entity", message } },
 });
 
+/** For catch(): somebody else came first, after the list was read. */
+function warningAt(code: SqlError["code"], message: string) {
+  return (thrown: unknown): Outcome => {
+    if (thrown instanceof SqlError && thrown.code === code) return warning(message);
+    throw thrown;
+  };
+}
+
 async function ask<Answer>(
   { client, signal }: TaskContext,
   line: string,
@@ -83,5 +98,6 @@ async function ask<Answer>(
   if (answer.status === 401 || answer.status === 403)
     throw new Fault("cluster_authorization_failed", detail);
   if (answer.status >= 500) throw new Fault("task_unavailable", detail);
+  if (answer.status === 404) fail("unknown_source", detail);
   return fail(answer.status === 409 ? "already_exists" : "invalid_property", detail);
 }

@@ -16,7 +16,7 @@ import type { Jobs } from "../../jobs/job.ts";
 import { topicOfView } from "../../views/table.ts";
 import type { Views } from "../../views/views.ts";
 import { within, type World } from "../../world.ts";
-import type { CatalogueChange, Settings } from "../catalogue.ts";
+import type { CatalogueChange, Settings, Source } from "../catalogue.ts";
 import { fail, SqlError } from "../errors.ts";
 import { parseStatements, type ParsedStatement } from "../parser.ts";
 import type { ChangePlan, PullPlan } from "../plan.ts";
@@ -27,7 +27,7 @@ import { printName } from "../printer.ts";
 import type { Statement } from "../syntax.ts";
 import type { Done, Listing, SqlEvent } from "./events.ts";
 import { excerptFor } from "./excerpt.ts";
-import { describeSource, listSources, listTopics, queriesOf } from "./listings.ts";
+import { describeSource, listSources, listTopics, queriesOf, type Lister } from "./listings.ts";
 import { pullEvents } from "./pull-events.ts";
 import { awaitStart, checkViewName, removeLeftovers } from "./queries.ts";
 import { demandToChange, demandToName, showsQuery, type Rights } from "./rights.ts";
@@ -61,6 +61,8 @@ const boundCharsMax = 128 * 1024;
 /** After parsing more than this, other requests get a turn. */
 const longChars = 8 * 1024;
 const conflictsMax = 20;
+/** Then the trouble is the cluster's, and each further sink would wait out its time. */
+const failuresMax = 3;
 const turnWaitMsMax = 20_000;
 const lastTurns = new WeakMap<Jobs, Promise<void>>();
 const sourceKinds = { streams: "stream", tables: "table", views: "view" } as const;
@@ -191,7 +193,7 @@ export class Script {
     const lister = { ...this.#parts, stored: this.#stored };
     switch (statement.kind) {
       case "show":
-        return { listing: await this.#show(statement) };
+        return { listing: await this.#show(statement, lister) };
       case "describe":
         return { listing: await describeSource(lister, statement) };
       case "terminate":
@@ -209,8 +211,7 @@ export class Script {
     }
   }
 
-  async #show({ what, extended }: Statement & { kind: "show" }): Promise<Listing> {
-    const lister = { ...this.#parts, stored: this.#stored };
+  async #show({ what, extended }: Statement & { kind: "show" }, lister: Lister): Promise<Listing> {
     if (what === "properties") return { of: what, values: propertiesOf(this.#settings) };
     if (what === "variables") return { of: what, values: this.#settings.variables };
     if (what === "queries")
@@ -287,8 +288,11 @@ export class Script {
       else yield answer;
       if (done === undefined) continue;
       yield done;
+      const { kind } = this.statements[this.#at].statement;
       const next = this.statements.at(++this.#at)?.statement;
       if (next === undefined || signal.aborted) return;
+      // An ASSERT or a push query may have waited for minutes. Rows in a row need not each cost a trip to the leader.
+      if (kind !== "insertValues" && !(await this.#stored.isCurrent())) return;
       await this.#finishEarlierDrop(next);
       demandToName(rights, next, this.#stored.catalogue);
       if (!needsWorker(next) || this.#viewQueryOf(next) !== null) return;
@@ -311,21 +315,29 @@ export class Script {
 
   /** False: the catalogue is no longer the one that the changes were planned against. */
   async #commit(changes: readonly CatalogueChange[]): Promise<boolean> {
-    const { broker, owner } = this.#parts;
+    const { owner } = this.#parts;
     const before = this.#stored;
     for (const { of, value } of changes)
       if (of === "queries" && value !== null) await removeLeftovers(this.#parts, value.sink.name);
     if (!this.#took(changes.length > 0 ? await before.change(changes, owner) : before))
       return false;
+    // A second TERMINATE ALL would find no query, so one that fails must not leave the others' rows to be served.
+    const failures = new Map<string, unknown>();
     for (const { of, name, value } of changes) {
       if (value !== null || of === "types") continue;
-      const sink = of === "queries" ? before.query(name).config.sink : null;
-      // The query may have made its topics through another node a moment ago.
-      if (sink?.view !== undefined)
-        granted(await catchUpWith(broker, [{ topic: topicOfView(sink.name) }]));
-      await removeLeftovers(this.#parts, sink?.name ?? name);
+      const sink = of === "queries" ? before.query(name).config.sink : { name };
+      if (failures.has(sink.name) || failures.size === failuresMax) continue;
+      await this.#removeLeftoversOf(sink).catch((thrown) => failures.set(sink.name, thrown));
     }
+    if (failures.size > 0) throw [...failures.values()][0];
     return true;
+  }
+
+  async #removeLeftoversOf({ name, view }: Pick<Source, "name" | "view">): Promise<void> {
+    // The query may have made its topics through another node a moment ago.
+    if (view !== undefined)
+      granted(await catchUpWith(this.#parts.broker, [{ topic: topicOfView(name) }]));
+    await removeLeftovers(this.#parts, name);
   }
 
   #took(written: StoredCatalogue | null): boolean {

@@ -7,7 +7,7 @@
 
 import { createHash } from "node:crypto";
 import { granted } from "../../errors.ts";
-import type { Jobs, JobSpec, NewJob, Transient } from "../../jobs/job.ts";
+import { versionOf, type Jobs, type JobSpec, type NewJob, type Transient } from "../../jobs/job.ts";
 import {
   changed,
   emptyCatalogue,
@@ -58,6 +58,11 @@ export class StoredCatalogue {
       return { of: name.slice(0, slash), name: name.slice(slash + 1), value } as CatalogueChange;
     });
     this.catalogue = changed(emptyCatalogue, entries);
+  }
+
+  /** Whether nobody has changed the catalogue since this version. Rejects with a Fault. */
+  async isCurrent(): Promise<boolean> {
+    return versionOf(granted(await this.#jobs.list(kind)).specs) === versionOf(this.#specs);
   }
 
   get queries(): JobSpec<PersistentQuery>[] {
