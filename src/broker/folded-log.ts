@@ -15,6 +15,7 @@ import { nextTurn, sleep, type World } from "../world.ts";
 import { appendIfEndsAt } from "./conditional-append.ts";
 import { isSoleTable } from "./internal-shapes.ts";
 import type { LocalBroker } from "./local-broker.ts";
+import { askLeader } from "./log-bounds.ts";
 import { emptied } from "./visible-batches.ts";
 import { verbs } from "./partition-verbs.ts";
 import { unknownTopic } from "./unknown-names.ts";
@@ -222,8 +223,10 @@ export class FoldedLog<State extends Folding> {
     await nextTurn(world);
     const topic = broker.internals.topics.byName(this.#topic);
     const log = granted(topic?.log(0) ?? unknownTopic(this.#topic));
-    const from = { offset, maxBytes: pageBytes, consistency: "leader" } as const;
-    const page = await log.atLeader(verbs.fetch, from);
+    // A second voter knows of a commit before the leader does.
+    const page = await askLeader({ endMin: offset + 1 }, (consistency) =>
+      log.atLeader(verbs.fetch, { offset, maxBytes: pageBytes, consistency }),
+    );
     if (!page.ok && page.code === "offset_out_of_range")
       throw new Fault(
         "storage_damaged",

@@ -43,6 +43,8 @@ interface Route {
   /** 0: none. */
   readonly relay: number;
   underWay: number;
+  /** Of those, with acks=all-regions: they may wait for a lost region, so nothing is held behind them. */
+  forAllRegions: number;
   /** Appends that are to take another way, in order. */
   readonly held: (() => void)[];
 }
@@ -66,8 +68,7 @@ export class SecondVoter {
   append(question: AppendQuestion, asked: AskedLeader, body: Body): Promise<AppendOutcome> {
     const { world } = this.#parts;
     const route = this.#routes.get(asked.logId);
-    if (route === undefined || (route.held.length === 0 && !this.#rests(route.relay)))
-      return this.#send(question, asked, body);
+    if (route === undefined || !this.#holds(route)) return this.#send(question, asked, body);
     const until = world.monotonic() + asked.timeoutMs;
     return new Promise((resolve) => {
       route.held.push(() => {
@@ -121,16 +122,23 @@ export class SecondVoter {
     return here?.replica.members.voters.some((one) => one.nodeId === nodeId) === true ? here : null;
   }
 
+  #holds({ relay, forAllRegions, held }: Route): boolean {
+    return held.length > 0 || (forAllRegions === 0 && this.#rests(relay));
+  }
+
   async #send(question: AppendQuestion, asked: AskedLeader, body: Body): Promise<AppendOutcome> {
     const { peers, world } = this.#parts;
     const { logId } = asked;
     const route = this.#routes.get(logId) ?? {
       relay: this.#relayFor(asked),
       underWay: 0,
+      forAllRegions: 0,
       held: [],
     };
     this.#routes.set(logId, route);
+    const forAllRegions = question.acks === "all-regions" ? 1 : 0;
     route.underWay += 1;
+    route.forAllRegions += forAllRegions;
     const { relay } = route;
     const isDirect = relay === 0 || relay === asked.to;
     const outcome = await (isDirect
@@ -138,6 +146,7 @@ export class SecondVoter {
       : peers.ask(appendCall, { ...question, relayTo: asked.to }, { ...asked, to: relay }, body));
     if (!isDirect && !outcome.ok && codes[outcome.code].retryable)
       this.#restsUntil.set(relay, world.monotonic() + relayRestMs);
+    route.forAllRegions -= forAllRegions;
     if (--route.underWay > 0) return outcome;
     this.#routes.delete(logId);
     for (const send of route.held) send();

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type { ProduceRequest } from "../../src/broker/broker.ts";
+import { FoldedLog } from "../../src/broker/folded-log.ts";
 import { batchOf } from "./batches.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
@@ -102,6 +103,29 @@ describe("the second voter", () => {
     const answers = await cluster.until(Promise.all([refused, write(4), second]));
     expect(answers).toMatchObject([{ ok: false }, { baseOffset: 1 }, { baseOffset: 2 }]);
     expect(await timed(write(4))).toMatchObject({ trips: 2 });
+  });
+
+  test("no append is held behind one that waits for a lost region", async () => {
+    const { cluster, write, timed } = await regions(secondVoter);
+    cluster.network.cutOff("ap");
+    void write(4, { acks: "all-regions", timeoutMs: 30_000 });
+    const short = write(4, { acks: "all-regions", timeoutMs: 3_000 });
+    expect(await cluster.until(short)).toMatchObject({ members: { missing: ["ap"] } });
+    expect(await timed(write(4))).toMatchObject({ baseOffset: 3, trips: 1 });
+  });
+
+  test("a table is read while a write through its node is not yet committed at the leader", async () => {
+    const { cluster, write } = await regions(secondVoter);
+    const parts = { world: cluster.world, broker: cluster.node(2).broker };
+    const table = new FoldedLog(parts, "t", () => ({ apply: () => undefined }));
+    cluster.node(2).diskMs.append = 8;
+    cluster.node(3).diskMs.append = 300;
+    for (let ms = 0; ms < 10; ms += 1) {
+      const written = write(2);
+      await cluster.world.run(ms);
+      await cluster.until(Promise.all([written, table.current()]));
+    }
+    expect(await cluster.until(table.current())).toMatchObject({ offset: 11 });
   });
 });
 
