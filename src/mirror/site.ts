@@ -109,7 +109,7 @@ export function logOf({ broker }: MirrorParts, topic: TopicState, partition: num
 }
 
 /** The outcome of appends, or request_timed_out. A leader on this node would wait until it has a majority, and all other
- *  topics with it. */
+ *  topics with it: atLeader() bounds its verbs, but append() only the search for a leader. */
 export async function inTime<T>({ world }: MirrorParts, change: Promise<T>): Promise<T> {
   const done = await within(
     world,

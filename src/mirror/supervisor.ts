@@ -39,6 +39,8 @@ const aheadCharsMax = 256 * 1_024;
 const leftOut = "The source has deleted it, or no longer lets the mirror read it";
 const takeoverLost =
   "No cluster takes writes: this one has lost its takeover, as by a recovery. Promote here once the lag is 0";
+const switchLost =
+  "No cluster takes writes: the source has given it up to this one, which has lost that switch, as by deleting its copy. Switch again";
 
 /** A topic that follows the source. */
 interface Copy {
@@ -276,11 +278,12 @@ export class Supervisor {
           : "Another topic of that name is here, with records of its own. Save them, then delete it to mirror the source's",
       );
     // Who may only read a topic of this cluster must not get it by claiming a takeover.
-    if (topic.owner === undefined || owner.wanted === "promote") return;
+    if (topic.owner === undefined) return;
     if (owner.mirror !== link.mirror.name) {
       if (link.security.rows(mirrorTable).has(owner.mirror)) return;
       return void (await changeOwner(link, topic, { mirror: link.mirror.name }));
     }
+    if (owner.wanted === "promote") return;
     if (last.epoch < owner.epoch) {
       if (owner.other === null && source.other === null)
         await askRelease(link, topic, { epoch: owner.epoch });
@@ -288,6 +291,8 @@ export class Supervisor {
     }
     if (wasOwn && owner.other !== null)
       this.#problems.push({ topic: topic.name, detail: takeoverLost });
+    else if (source.other?.clusterId === clusterIdOf(link) && isMirrored(topic) && !owner.wanted)
+      this.#problems.push({ topic: topic.name, detail: switchLost });
     if (isSameTakeover(last, owner.history.at(-1)!))
       return owner.other === null ? undefined : await this.#keepUp(topic, source);
     if (last.epoch === owner.history.at(-1)!.epoch)

@@ -181,11 +181,14 @@ export class Appender {
     return this.#pendingState.seal;
   }
 
-  /** Answers once it is committed. Refuses precondition_failed behind a later one. */
+  /** Answers once it is committed. Refuses precondition_failed behind a later one. A repetition adds no entry: a mirror tries
+   *  again for as long as a disk is full. */
   submitSeal(seal: Seal, answer: PendingCommand["answer"]): void {
+    const { sealing } = this.#pendingState;
     if (rankOf(seal) < rankOf(this.seal)) answer(otherEpoch(this.seal, seal.epoch));
-    else if (rankOf(seal) === rankOf(this.#parts.state.seal)) answer({ ok: true });
-    else this.#push({ kind: "seal", seal, answer });
+    else if (rankOf(seal) > rankOf(this.seal)) this.#push({ kind: "seal", seal, answer });
+    else if (sealing === null) answer({ ok: true });
+    else (sealing.dependents ??= []).push((lost) => answer(lost ?? { ok: true }));
   }
 
   changeManifest(change: ManifestChange, answer: PendingCommand["answer"]): void {
@@ -274,7 +277,7 @@ export class Appender {
   #answerRefused(refusal: Refusal, bytes: number, answer: (refusal: Refusal) => void): void {
     const newest = this.#queue.at(-1) ?? this.#proposer.open.at(-1)?.meant.at(-1);
     if (newest === undefined || !isMismatch(refusal)) return this.#answerStanding(refusal, answer);
-    this.#wait((newest.mismatches ??= []), bytes, (lost) => {
+    this.#wait((newest.dependents ??= []), bytes, (lost) => {
       if (lost === null) this.#answerStanding(refusal, answer);
       else answer({ ...lost, sideEffects: "none" });
     });
@@ -367,7 +370,7 @@ export class Appender {
 
   #commit(item: Pending, entry: EntryUnderWay): void {
     this.#pendingState.remove(item);
-    item.mismatches?.forEach((tell) => tell(null));
+    item.dependents?.forEach((tell) => tell(null));
     if (item.kind !== "append") return item.answer({ ok: true });
     this.#parts.replica.leave(item.admitted);
     this.#answerAppend(item, entry);
@@ -400,7 +403,7 @@ export class Appender {
   }
 
   #refuse(item: Pending, refusal: Refusal): void {
-    item.mismatches?.forEach((tell) => tell(refusal));
+    item.dependents?.forEach((tell) => tell(refusal));
     if (item.kind === "append") {
       if (item.producer !== null) this.#refused.refused(item.producer, refusal, this.#now());
       this.#parts.replica.leave(item.admitted);

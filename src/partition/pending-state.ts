@@ -60,8 +60,8 @@ export type PendingCommand = PartitionCommand & {
 };
 
 export type Pending = (PendingAppend | PendingCommand) & {
-  /** Refusals that are true only if it commits. Each hears once why it may not have; null: it has. */
-  mismatches?: ((lost: Refusal | null) => void)[];
+  /** Answers that are true only if it commits. Each hears once why it may not have; null: it has. */
+  dependents?: ((lost: Refusal | null) => void)[];
 };
 
 /** A key that is committed has a receipt (idempotency.ts), and no append to wait for. */
@@ -73,7 +73,7 @@ export class PendingState {
   readonly #state: PartitionState;
   /** The newest pending command of each kind. */
   #fence: { readonly token: string | null } | null = null;
-  #seal: { readonly seal: Seal } | null = null;
+  #seal: (Pending & { readonly seal: Seal }) | null = null;
   #knownCount: { readonly count: number } | null = null;
 
   constructor(state: PartitionState) {
@@ -87,6 +87,11 @@ export class PendingState {
 
   get seal(): Seal {
     return (this.#seal ?? this.#state).seal;
+  }
+
+  /** The command that sets `seal`; null: it is committed. */
+  get sealing(): Pending | null {
+    return this.#seal;
   }
 
   get fence(): string | null {

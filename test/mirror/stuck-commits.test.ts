@@ -77,10 +77,34 @@ test("a promotion ends beside it, and goes on when it can", async () => {
   const promoted = await world.until(b.mirrors.promote("m", b.endpoint).catch(refusalOf));
   expect(promoted).toMatchObject({ code: "request_timed_out" });
   expect([isOwn("t0"), isOwn("t1")]).toEqual([false, true]);
+  const { replica } = b.broker.internals.topics.byName("t0")!.log(0)!.here!;
+  await world.run(30_000);
+  expect(replica.lastIndex - replica.commitIndex).toBe(1);
 
   disk.capacityBytes = Number.MAX_SAFE_INTEGER;
   await b.cluster.eventually("the other promotion", () => isOwn("t0"));
 });
+
+test.each(["m", "n"])(
+  "a new mirror %s ends the promotion that a deleted one left",
+  async (name) => {
+    const { world, a, b, disk } = await stuck(1);
+    const owners = () =>
+      [a, b]
+        .filter(({ broker }) => !broker.controller.state.topic("t0")!.owner?.other)
+        .map(({ name }) => name);
+    await world.until(b.mirrors.promote("m", b.endpoint).catch(refusalOf));
+    await world.until(b.mirrors.delete("m"));
+    await world.run(12_000);
+    disk.capacityBytes = Number.MAX_SAFE_INTEGER;
+    await world.run(12_000);
+    expect(owners()).toEqual(["a"]);
+
+    await b.mirror(a, name);
+    await world.run(5_000);
+    expect(owners()).toEqual(["b"]);
+  },
+);
 
 test("promotions that cannot be committed are waited for together", async () => {
   const { world, a, b } = await mirrored();

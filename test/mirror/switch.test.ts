@@ -23,6 +23,23 @@ test("a switch back goes on when the old owner's topic is replaced by a fresh co
   expect(await write(a, "d")).toBe(3);
 });
 
+test("a copy that was deleted behind its release says that nobody takes writes", async () => {
+  const { world, a, b } = await mirrored();
+  const open = await world.until(beginTransaction(a.broker, "c"));
+  await world.until(b.mirrors.switchOver("m", b.endpoint));
+  await a.cluster.eventually("the release", () => a.owner !== undefined);
+  granted(await world.until(b.broker.topics.delete("t")));
+  await world.until(open.end("commit"));
+  await world.run(5_000);
+  expect([await write(a, "d"), await write(b, "d")]).toEqual(Array(2).fill("topic_is_mirrored"));
+  expect(b.mirrors.list()[0].problems.at(0)?.detail).toContain("No cluster takes writes");
+
+  await switchTo(b);
+  await world.run(2_000);
+  expect(b.mirrors.list()[0].problems).toEqual([]);
+  expect(await write(b, "d")).toBe(4);
+});
+
 test("an owner that makes a topic anew is not told to delete it for the copy of the old one", async () => {
   const { world, a, b } = await mirrored();
   await switchTo(b);
