@@ -141,8 +141,11 @@ export class Streams {
   /** The stream and those that it was forked from, the oldest first. */
   ancestry(stream: Stream): Stream[] {
     if (stream.fork === null) return [stream];
-    const source = this.#parts.catalog.known().streams.get(stream.fork.source);
-    if (source === undefined) throw notFound(stream.path);
+    const { streams } = this.#parts.catalog.known();
+    const source = streams.get(stream.fork.source);
+    // Only the fork's row keeps that path for its source. A slow reader may outlast both.
+    if (source === undefined || streams.get(stream.path)?.topicId !== stream.topicId)
+      throw notFound(stream.path);
     return [...this.ancestry(source), stream];
   }
 

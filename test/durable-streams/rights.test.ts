@@ -1,8 +1,9 @@
 // Each operation of the mount asks for its right, and for no other.
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { operations } from "../../edge/server/compat/durable-streams/api.ts";
 import { offsetText } from "../../src/durable-streams/names.ts";
+import { Streams } from "../../src/durable-streams/streams.ts";
 import { granted } from "../../src/errors.ts";
 import { addAcls, removeAcls } from "../../src/security/acls.ts";
 import { addApiKey, revokeApiKey } from "../../src/security/api-keys.ts";
@@ -139,6 +140,22 @@ test("live reads end when their right does", async () => {
   await ask(node, "POST feed", { ...as(node.admin), body: "new" });
   expect(await events.text()).not.toContain("new");
   expect(await poll).toBe(403);
+});
+
+test("a slow reader of a deleted fork gets nothing of a new stream at its source's path", async () => {
+  await using node = await startSecureNode();
+  const [admin, eve] = [as(node.admin), as(await node.keyOf("eve"))];
+  await node.allow("eve", "read", "topic", "copy");
+  await ask(node, "PUT source", { ...admin, body: "shared" });
+  await ask(node, "PUT copy", { ...admin, ...forkOf("source") });
+  using read = spyOn(Streams.prototype, "read");
+  read.mockImplementationOnce(async function (this: Streams, ...asked) {
+    for (const path of ["copy", "source"]) await ask(node, `DELETE ${path}`, admin);
+    await ask(node, "PUT source", { ...admin, body: "hidden" });
+    read.mockRestore();
+    return await this.read(...asked);
+  });
+  expect(await (await ask(node, "GET copy", eve)).text()).toContain("STREAM_NOT_FOUND");
 });
 
 test("below level 3 the mount says why not, and makes no topic", async () => {
