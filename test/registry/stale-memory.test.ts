@@ -43,3 +43,15 @@ test("the REST Proxy does not write by a deleted schema whose version number ano
   );
   expect(body).toMatchObject({ value: { schema_id: id } });
 });
+
+test("a former topic's schema does not hide the same id of the subject that the config names", async () => {
+  const id = await register("d-value", "former");
+  await reader("GET /subjects");
+  await writer("DELETE /subjects/d-value");
+  const configs = { "value.schema.subject": ":.shop:d" };
+  await connect(cluster.urls[1]).admin.createTopic("d", { configs });
+  await writer("PUT /mode/:.shop:d", { mode: "IMPORT" });
+  await writer("POST /subjects/:.shop:d/versions", { schema: recordOf("own"), id, version: 1 });
+  const { json } = await reader(`GET /schemas/ids/${Number(id)}?subject=d-value`);
+  expect(json.schema).toBe(recordOf("own"));
+});

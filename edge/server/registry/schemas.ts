@@ -31,13 +31,22 @@ async function getSchema(call: RegistryCall) {
   const wantsMaxId = call.flag("fetchMaxId");
   if (wantsMaxId) await call.registry.current();
   const pick = (one: RegistryState) => named(call, one).find(call.shows);
-  const subject = askedBy(call);
   const { state, found = noSchema(call, state) } = await (call.params.guid === undefined
-    ? call.registry.find(pick, subject)
-    : call.registry.findGuid(pick, subject));
+    ? findId(call, pick)
+    : call.registry.findGuid(pick, askedBy(call)));
   const json = await call.versionJson(state, found);
   const maxId = wantsMaxId ? state.maxIds.get(contextOf(found.subject)) : undefined;
   return { ...json, id: undefined, deleted: undefined, maxId };
+}
+
+/** Where the topic's config names a subject of another context, memory may have the id of a former topic of this name. */
+async function findId(call: RegistryCall, pick: (state: RegistryState) => Version | undefined) {
+  const { state, found } = await call.registry.find(pick, askedBy(call));
+  const configured = meantBy(call, state).at(1);
+  if (!found || !configured || contextOf(configured) === contextOf(found.subject))
+    return { state, found };
+  const current = await call.registry.current();
+  return { state: current, found: pick(current) };
 }
 
 async function getText(call: RegistryCall) {
