@@ -41,8 +41,11 @@ export class Drivers {
     return [...(this.#table?.byName.values() ?? [])].filter(({ state }) => state === "active");
   }
 
-  historyOf(name: string): History | undefined {
-    return this.#histories.get(name)?.history;
+  /** With `topics`, none that may quote a record of another: the door shows it to whoever may read these, and this node may not
+   *  have heard that the name has changed hands. */
+  historyOf(name: string, topics?: readonly string[]): History | undefined {
+    const kept = this.#histories.get(name);
+    return kept?.topics.every((one) => topics?.includes(one) ?? true) ? kept.history : undefined;
   }
 
   /** Names of those that fail, each with for how long, ms. */
@@ -103,11 +106,8 @@ export class Drivers {
     if (this.#running.get(name)?.subscription === own) return;
     this.#stop(name);
     if (own === null) return void this.#histories.delete(name);
-    const [before, { topics }] = [this.#histories.get(name), own.settings];
-    // The door shows it to whoever may read the present topics.
-    const history = before?.topics.every((one) => topics.includes(one))
-      ? before.history
-      : new History();
+    const { topics } = own.settings;
+    const history = this.historyOf(name, topics) ?? new History();
     this.#histories.set(name, { history, topics });
     if (own.state !== "active") return;
     const after = this.#ending.get(name);

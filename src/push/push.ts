@@ -50,6 +50,9 @@ export interface Wanted {
 /** Throws if the caller may not change this one. */
 export type Guard = (subscription: Subscription) => void;
 
+/** For a report. An older node names no topics. */
+type Asked = { readonly name: string; readonly topics?: readonly string[] };
+
 /** A 207 that names 1,000 records of a topic with a long name. */
 const answerBytesMax = 512 * 1024;
 const keepSecretMs = 24 * 3_600_000;
@@ -173,11 +176,12 @@ export class Push {
     const { name, owner, settings, state } = subscription;
     const { calls, nodeId } = broker.internals;
     const node = this.#drivers.nodeOf(name);
-    const silent = { ...this.#reportHere(""), problem: `Node ${node} does not answer` };
+    const asked: Asked = { name, topics: settings.topics };
+    const silent = { ...this.#reportHere({ name: "" }), problem: `Node ${node} does not answer` };
     const report =
       node === nodeId
-        ? this.#reportHere(name)
-        : await calls.call({ to: node, verb: pushVerb, head: { name }, timeoutMs: askMs }).then(
+        ? this.#reportHere(asked)
+        : await calls.call({ to: node, verb: pushVerb, head: asked, timeoutMs: askMs }).then(
             ({ head }) => head as Report,
             () => silent,
           );
@@ -206,7 +210,7 @@ export class Push {
 
   /** Another node asks for a report. */
   answer({ head }: IncomingCall): CallResult {
-    return { head: this.#reportHere((head as { readonly name: string }).name) };
+    return { head: this.#reportHere(head as Asked) };
   }
 
   /** Requests that are under way have `graceMs` for their answers. */
@@ -228,9 +232,9 @@ export class Push {
     return `Cannot save its progress: the disk of node ${full.join(" and ")} is full`;
   }
 
-  #reportHere(name: string): Report {
+  #reportHere({ name, topics }: Asked): Report {
     const { problem, acknowledged, givenUp, attempts } =
-      this.#drivers.historyOf(name) ?? new History();
+      this.#drivers.historyOf(name, topics) ?? new History();
     return { problem, acknowledged, givenUp, attempts };
   }
 

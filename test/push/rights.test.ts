@@ -2,6 +2,7 @@ import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Drivers } from "../../src/push/drivers.ts";
 import { Load } from "../../src/push/load.ts";
 import type { Subscription } from "../../src/push/subscription.ts";
 import { addAcls } from "../../src/security/acls.ts";
@@ -236,6 +237,19 @@ test("the target's words about a topic go when the subscription leaves that topi
   await put("later");
   expect(await attempts()).toEqual([]);
   await ask(admin, `DELETE ${path}`);
+});
+
+test("a driver that has not heard of a deletion tells the name's next owner no attempts", async () => {
+  await using former = await subscriber("ann");
+  await using next = await subscriber("heir");
+  const attempts = async ({ user }: typeof next) =>
+    (await ask(user, `GET ${former.path}/attempts`)).items;
+  await until(async () => (await attempts(former)).length > 0, "an attempt");
+  using _ = spyOn(Drivers.prototype, "follow").mockImplementation(() => undefined);
+  for (const { user, path } of [former, next]) await ask(user, `DELETE ${path}`);
+  await ask(next.user, `PUT ${former.path}`, next.body);
+  expect(await attempts(next)).toEqual([]);
+  await ask(admin, `DELETE ${former.path}`);
 });
 
 test("a subscription's problem tells no stranger the name of a hidden topic", async () => {
