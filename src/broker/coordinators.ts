@@ -304,7 +304,9 @@ async function listOwn({ world, topics }: CoordinatorsParts): ReturnType<GroupVe
   );
   const own = told.filter((one) => one !== null);
   const lists = own.filter((one) => one?.ok === true) as Listed[];
-  return { groups: lists.flatMap(({ groups }) => groups), isPartial: lists.length < own.length };
+  // Every node leaves a log without a leader to the others.
+  const isPartial = lists.length < own.length || logs.some(({ finder }) => finder.known() === null);
+  return { groups: lists.flatMap(({ groups }) => groups), isPartial };
 }
 
 function logsOf(topic: Topic | null): readonly PartitionLog[] {

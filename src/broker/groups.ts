@@ -38,7 +38,8 @@ export interface GroupVerbs {
     readonly where: Where;
     readonly query?: GroupQuery;
   }): Promise<readonly ListedGroup[] | Refusal>;
-  /** What this node coordinates, within seconds. `isPartial`: a coordinator refused or was silent, as one does that cannot commit. */
+  /** What this node coordinates, within seconds. `isPartial`: a coordinator refused or was silent, as one does that cannot commit,
+   *  or some groups have none. */
   listOwn(): Promise<{ readonly groups: readonly ListedGroup[]; readonly isPartial: boolean }>;
   /** Names with configs of their own, where `list` would find the groups. */
   configured(how: { readonly where: Where }): Promise<readonly string[] | Refusal>;

@@ -27,6 +27,10 @@ class Watches {
   refused = "";
   /** null: the group has no sample. */
   lagSeconds: number | null = 0;
+  /** null: no backup is scheduled. */
+  overdueSeconds: number | null = null;
+  /** The group is told of, with or without a lag. */
+  isGroupListed = false;
   /** Nodes with a coordinator that does not tell. */
   readonly partial = new Set<number>();
   hasWebhook = true;
@@ -95,6 +99,8 @@ class Watches {
     const values = {
       rivulet_majority_lost: Number(!peers.some(({ isReached }) => isReached)),
       ...(this.lagSeconds !== null && { rivulet_group_lag_seconds: this.lagSeconds }),
+      ...(this.isGroupListed && { rivulet_group_members: 0 }),
+      ...(this.overdueSeconds !== null && { rivulet_backup_overdue_seconds: this.overdueSeconds }),
       rivulet_disk_full: Number(this.fullDisks.has(own)),
     };
     const ofPeers = peers.flatMap(({ nodeId: node, isReached }) =>
@@ -270,3 +276,26 @@ test.each([1, 3])(
     expect(await watches.hears(minute)).toEqual(["-ConsumerBehind"]);
   },
 );
+
+test("a group's alert stays while the age of what waits is not known", async () => {
+  const watches = await Watches.start();
+  watches.isGroupListed = true;
+  for (const seconds of [400, 500, 600, 700]) {
+    watches.lagSeconds = seconds;
+    await watches.world.run(minute);
+  }
+  expect(await watches.hears(0)).toEqual(["+ConsumerBehind"]);
+  watches.lagSeconds = null;
+  expect(await watches.hears(5 * minute)).toEqual([]);
+  watches.isGroupListed = false;
+  expect(await watches.hears(minute)).toEqual(["-ConsumerBehind"]);
+});
+
+test("a coordinator that does not tell keeps only the alerts of groups", async () => {
+  const watches = await Watches.start();
+  watches.overdueSeconds = 1e6;
+  expect(await watches.hears(20 * minute)).toEqual(["+BackupOverdue"]);
+  watches.partial.add(1);
+  watches.overdueSeconds = null;
+  expect(await watches.hears(minute)).toEqual(["-BackupOverdue"]);
+});

@@ -134,3 +134,27 @@ test("offline topics do not make a survey late, nor hide the age of what waits i
   const { groups } = await cluster.until(new GroupSurvey({ broker, world }).read());
   expect(groups).toMatchObject([{ lag: 1 }]);
 }, 60_000);
+
+test("a survey is partial while groups have no coordinator, though every node answers", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const { world } = cluster;
+  const { broker } = cluster.node(1);
+  for (const name of ["t", "u"]) must(await cluster.until(broker.topics.create({ name })));
+  must(await cluster.until(commitStart(broker, "g", ["t"])));
+  const { nodeId } = must(await cluster.until(broker.groups.coordinatorOf("g")));
+  // It has no replica.
+  await cluster.join();
+  const surveys = async () => {
+    await world.run(20_000);
+    const all = cluster.nodes.map((node) => new GroupSurvey({ broker: node.broker, world }));
+    await cluster.until(Promise.all(all.map((survey) => survey.read())));
+    await world.run(10_000);
+    return all.map(({ isPartial }) => isPartial);
+  };
+  expect(await surveys()).not.toContain(true);
+
+  for (const failing of [nodeId, (nodeId % 3) + 1])
+    cluster.node(failing).store.disk.failNext("append", "storage_failed");
+  void commitStart(broker, "g", ["u"]);
+  expect(await surveys()).toContain(true);
+}, 60_000);

@@ -25,8 +25,10 @@ export interface Alert {
 /** One round's findings. */
 export interface Round {
   readonly findings: readonly Finding[];
-  /** Every node has answered in full: what has no finding is gone, and not merely unheard of. */
+  /** Every node has answered: what has no finding is gone, and not merely unheard of, ... */
   readonly isWhole: boolean;
+  /** ... but for the groups of which this says so. */
+  readonly isUnheard?: (group: string) => boolean;
   /** ms since the epoch. */
   readonly now: number;
 }
@@ -73,9 +75,11 @@ export class AlertBook {
     });
   }
 
-  #ended({ findings, isWhole, now }: Round): readonly Alert[] {
+  #ended({ findings, isWhole, isUnheard, now }: Round): readonly Alert[] {
     const byKey = new Map(findings.map((finding) => [finding.key, finding]));
-    const missing = isWhole ? this.firing.filter(({ key }) => !byKey.has(key)) : [];
+    const isGone = ({ key, labels }: Alert): boolean =>
+      !byKey.has(key) && !("group" in labels && isUnheard?.(labels["group"]) === true);
+    const missing = isWhole ? this.firing.filter(isGone) : [];
     const before = this.#missingSince;
     this.#missingSince = new Map(missing.map(({ key }) => [key, before.get(key) ?? now]));
     return this.firing.flatMap((alert) => {

@@ -31,7 +31,7 @@ export interface NodeReport {
   readonly nodeId: number;
   /** Each with the label `instance`. */
   readonly samples: readonly Sample[];
-  /** Some of them are missing because they cannot be told now. */
+  /** Those of some groups are missing because they cannot be told now. */
   readonly isPartial?: boolean;
   readonly book: readonly Alert[];
   /** null: it has no webhook. `since`: ms since the epoch. */
@@ -183,8 +183,8 @@ export class AlertWatch {
     const samples = reports.flatMap((report) => report.samples);
     this.#findings = evaluation.step(samples, world.monotonic() / 1_000);
     const now = world.now();
-    const isWhole = !others.includes(null) && !reports.some(({ isPartial }) => isPartial);
-    const round = { findings: this.#findings, isWhole, now };
+    const isUnheard = reports.some(({ isPartial }) => isPartial) ? () => true : lacksAge(samples);
+    const round = { findings: this.#findings, isWhole: !others.includes(null), isUnheard, now };
     for (const { book } of reports) this.#told.note(book, now);
     this.#shown.note(this.#told.firing, now);
     this.#shown.note(this.#shown.news(round), now);
@@ -276,6 +276,17 @@ export class AlertWatch {
     this.#failedAt = world.monotonic();
     log("warn", "The alert webhook failed; it is tried again", { why });
   }
+}
+
+/** Whether a group is told of, but not the age of what waits for it. */
+function lacksAge(samples: readonly Sample[]): (group: string) => boolean {
+  const groupsWith = (metric: string) =>
+    new Set(
+      samples.filter(({ name }) => name === metric).map(({ labels }) => labels["group"] ?? ""),
+    );
+  const groups = groupsWith("rivulet_group_members");
+  const timed = groupsWith("rivulet_group_lag_seconds");
+  return (group) => groups.has(group) && !timed.has(group);
 }
 
 function speakerOf(reports: readonly NodeReport[]): number | undefined {
