@@ -8,7 +8,7 @@
 import { refuseDeletion, type BrokerSettings } from "../cluster/broker-settings.ts";
 import type { Assignment, ByMirror, Command, NewCopy } from "../cluster/commands.ts";
 import type { Controller } from "../cluster/controller.ts";
-import { submitMsMax } from "../cluster/controller-route.ts";
+import { inTime, submitMsMax } from "../cluster/controller-route.ts";
 import { chosenFactor, defaultFactorMax, hasMajority, idsOf, Layout } from "../cluster/layout.ts";
 import { rulesFault, rulesRefusal } from "../cluster/placement-faults.ts";
 import { place } from "../cluster/placement.ts";
@@ -276,8 +276,8 @@ export class TopicAdmin {
   }
 
   #command(command: Command) {
-    const { controller, logs } = this.#parts;
-    const submit = () => this.#unlessFull(controller.submit(command));
+    const { controller, logs, world } = this.#parts;
+    const submit = () => this.#unlessFull(inTime(world, controller.submit(command)));
     const applied = logs.regions.withController(submit, "unknown");
     if ("assignments" in command) this.#proposed.hold(command.assignments, applied);
     return applied;

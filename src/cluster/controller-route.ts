@@ -22,6 +22,8 @@ const verb = "controller-submit";
 
 /** A command waits no longer for a leader and its answer: an election takes 1 to 3 s, a slow one several rounds. */
 export const submitMsMax = 10_000;
+/** A client's wait for the disk of a sole voter: as long as an append's. */
+const soleMsMax = 30_000;
 /** Between two tries: the first, then twice as long each. */
 const pauseMs = { first: 25, max: 500 } as const;
 
@@ -243,6 +245,13 @@ type Settle = (told: CommandResult, timeoutMs: number) => Promise<Applied>;
 interface Way {
   readonly findLeader: (timeoutMs: number) => Promise<number | Refusal>;
   readonly settle: Settle;
+}
+
+/** A sole voter's submit() waits for its disk without end, as its start must. A client gets a refusal, and the work goes on. */
+export async function inTime(world: World, submitted: Promise<Applied>): Promise<Applied> {
+  const detail = "Cannot change the cluster's metadata: the disk is late. It may still happen";
+  const applied = await within(world, soleMsMax, submitted);
+  return applied ?? refuse("request_timed_out", detail, { sideEffects: "unknown" });
 }
 
 function mayTryAgain(refusal: Refusal & { readonly final?: true }, command: Command): boolean {

@@ -119,3 +119,25 @@ test("what waits for the disk of a sole replica after a start times out, and nam
     expect.stringMatching(/^Cannot set the fence of t-0: /),
   );
 });
+
+test("a change of topics times out at a sole node whose disk hangs, and may still happen", async () => {
+  const cluster = await BrokerCluster.of(1);
+  const node = cluster.node(1);
+  const { topics, groups } = node.broker;
+  granted(await cluster.until(topics.create({ name: "old" })));
+  node.diskMs.append = 60_000;
+  const changes = [
+    topics.create({ name: "new" }),
+    topics.delete("old"),
+    Promise.resolve(topics.forWrite("written")),
+    groups.coordinatorOf("the first group"),
+  ];
+  const answers = await cluster.until(Promise.all(changes), 31_000);
+  expect(answers).toMatchObject(changes.map(() => ({ code: "request_timed_out" })));
+  expect(answers[0]).toHaveProperty("sideEffects", "unknown");
+
+  node.diskMs.append = 1;
+  await cluster.world.run(180_000);
+  expect(topics.named("old")).toBeNull();
+  granted(await cluster.until(cluster.append(1, "new", ["a"])));
+});
