@@ -2,10 +2,14 @@
 
 import { expect, spyOn, test } from "bun:test";
 import { refuse } from "../../src/errors.ts";
+import { ClusterJobs } from "../../src/jobs/cluster-jobs.ts";
 import { connectorStatement } from "../../src/sql/server/connectors.ts";
+import type { WorkerQuestion } from "../../src/sql/server/worker-statements.ts";
 import { parseStatements } from "../../src/sql/parser.ts";
 import { startSecureNode } from "../security/secure-node.ts";
 import { orders, revenue, sqlAt } from "./node-sql.ts";
+
+const named = (name: string) => orders.replaceAll("orders", name);
 
 test("behind a statement that has waited, a script goes by the catalogue as it is then", async () => {
   await using node = await startSecureNode();
@@ -19,6 +23,42 @@ test("behind a statement that has waited, a script goes by the catalogue as it i
   await sql.rows(`DROP STREAM orders; ${moved} ${orders.replaceAll("orders", "go")}`);
   expect(await waiting.text()).toContain("Inserted 1 row");
   expect(await sql.rows("SELECT total FROM orders")).toEqual([[1]]);
+}, 120_000);
+
+test("a script keeps its Worker while others change what it does not name, and no longer", async () => {
+  await using node = await startSecureNode();
+  const sql = sqlAt(node.url, node.admin);
+  await sql.rows(`${orders} ${named("kept")}`);
+  using workers = spyOn(ClusterJobs.prototype, "transient");
+  const waiting = await sql.post({
+    sql: `ASSERT TOPIC orders; ASSERT TOPIC go TIMEOUT 100 SECONDS; ASSERT TOPIC kept;
+      INSERT INTO kept VALUES ('a', 1); INSERT INTO orders VALUES ('a', 2)`,
+  });
+  const moved = orders.replace("'orders'", "'orders2'");
+  await sql.rows(`DROP STREAM orders; ${moved} ${named("go")}`);
+  await waiting.text();
+  const firsts = workers.mock.calls.map(
+    ([, asked]) => (asked as WorkerQuestion).statements[0].text,
+  );
+  expect(firsts).toEqual([
+    expect.stringContaining("ASSERT TOPIC orders"),
+    expect.stringContaining("DROP STREAM"),
+    expect.stringContaining("INSERT INTO orders"),
+  ]);
+  expect(await sql.rows("SELECT total FROM kept")).toEqual([[1]]);
+  expect(await sql.rows("SELECT total FROM orders")).toEqual([[2]]);
+}, 120_000);
+
+test("a query whose state cannot be asked for is not shown as stopped, and its table is served", async () => {
+  await using node = await startSecureNode();
+  const sql = sqlAt(node.url, node.admin);
+  await sql.rows(`${orders} ${revenue}`);
+  using status = spyOn(ClusterJobs.prototype, "status");
+  status.mockResolvedValue(refuse("node_unreachable", "Not now"));
+  expect(await sql.refusal("SHOW QUERIES")).toContain("Not now");
+  expect(await sql.rows("SELECT * FROM revenue")).toEqual([]);
+  status.mockResolvedValue(refuse("job_not_found", "It was terminated meanwhile"));
+  expect((await sql.rows("SHOW QUERIES"))[0]).toContain("STOPPED");
 }, 120_000);
 
 test("TERMINATE ALL deletes the state of the others where that of one cannot be deleted", async () => {
@@ -37,13 +77,28 @@ test("TERMINATE ALL deletes the state of the others where that of one cannot be 
   expect(topics.named("view.sums")).toBeNull();
 }, 120_000);
 
-test.each([
-  ["CREATE SINK CONNECTOR IF NOT EXISTS c WITH ('a'='b')", {}, 409, "The connector C exists"],
-  ["DROP CONNECTOR IF EXISTS c", { C: { info: { name: "C" } } }, 404, "does not exist"],
-])("%s does not mind that another came first", async (text, before, status, message) => {
-  const fetch = async (_path: string, { method }: RequestInit) =>
-    method === "GET" ? Response.json(before) : Response.json({}, { status });
+const [none, one] = [{}, { C: { info: { name: "C" } } }];
+const creation = "CREATE SINK CONNECTOR IF NOT EXISTS c WITH ('a'='b')";
+
+/** Connect refuses the change with that status, and has the second of the lists from then on. */
+function refusedWith(status: number, text: string, lists: readonly object[]) {
+  let [list] = lists;
+  const fetch = async (_path: string, { method }: RequestInit) => {
+    if (method === "GET") return Response.json(list);
+    list = lists[1];
+    return Response.json({ message: "Refused" }, { status });
+  };
   const [{ statement }] = parseStatements(text, {});
-  const outcome = await connectorStatement({ client: { fetch } } as never, statement);
-  expect(outcome.message).toContain(message);
+  return connectorStatement({ client: { fetch } } as never, statement);
+}
+
+test.each([
+  [creation, [none, one], 409, "The connector C exists"],
+  ["DROP CONNECTOR IF EXISTS c", [one, none], 404, "does not exist"],
+])("%s does not mind that another came first", async (text, lists, status, message) => {
+  expect((await refusedWith(status, text, lists)).message).toContain(message);
+});
+
+test("IF NOT EXISTS does not take the 409 of a cluster without room for a connector that exists", async () => {
+  expect(await refusedWith(409, creation, [none, none]).catch(String)).toContain("Refused");
 });

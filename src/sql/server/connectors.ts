@@ -10,11 +10,7 @@ export async function connectorStatement(
   context: TaskContext,
   statement: Statement,
 ): Promise<Outcome> {
-  const all = await ask<Record<string, ConnectorFacts>>(
-    context,
-    "GET /connectors?expand=info&expand=status",
-  );
-  const connectors = Object.values(all);
+  const connectors = await connectorsOf(context);
   if (statement.kind === "show") {
     if (statement.what === "connector plugins")
       return {
@@ -37,14 +33,27 @@ export async function connectorStatement(
   if (statement.kind === "createConnector") {
     if (!statement.ifNotExists) return await create(context, statement);
     if (connector !== undefined) return warning(exists);
-    return await create(context, statement).catch(warningAt("already_exists", exists));
+    return await create(context, statement).catch(async (thrown: unknown) => {
+      // A cluster that has no room for another says 409 too.
+      if (!hasCode(thrown, "already_exists")) throw thrown;
+      if (!(await connectorsOf(context)).some(({ info }) => info.name === name)) throw thrown;
+      return warning(exists);
+    });
   }
   const mayLack = statement.kind === "dropConnector" && statement.ifExists;
   if (connector === undefined)
     return mayLack ? warning(isMissing) : fail("unknown_source", isMissing);
   if (statement.kind === "describe") return { listing: { of: "connector", connector } };
-  const dropped = drop(context, name);
-  return await (mayLack ? dropped.catch(warningAt("unknown_source", isMissing)) : dropped);
+  return await drop(context, name).catch((thrown: unknown) => {
+    if (mayLack && hasCode(thrown, "unknown_source")) return warning(isMissing);
+    throw thrown;
+  });
+}
+
+/** Somebody else may make or drop one right afterwards. */
+async function connectorsOf(context: TaskContext): Promise<ConnectorFacts[]> {
+  const line = "GET /connectors?expand=info&expand=status";
+  return Object.values(await ask<Record<string, ConnectorFacts>>(context, line));
 }
 
 async function drop(context: TaskContext, name: string): Promise<Outcome> {
@@ -72,13 +81,8 @@ const warning = (message: string): Outcome => ({
   listing: { of: "outcome", entity: { "@type": "warning_entity", message } },
 });
 
-/** For catch(): somebody else came first, after the list was read. */
-function warningAt(code: SqlError["code"], message: string) {
-  return (thrown: unknown): Outcome => {
-    if (thrown instanceof SqlError && thrown.code === code) return warning(message);
-    throw thrown;
-  };
-}
+const hasCode = (thrown: unknown, code: SqlError["code"]): boolean =>
+  thrown instanceof SqlError && thrown.code === code;
 
 async function ask<Answer>(
   { client, signal }: TaskContext,

@@ -53,7 +53,11 @@ function leadingTo(names: readonly string[], queries: readonly Spec[]): Spec[] {
 function lookAt({ jobs, world }: ScriptParts, spec: Spec): Promise<QueryFacts | undefined> {
   const last = looks.get(spec);
   if (last !== undefined && world.monotonic() < last.until) return last.facts;
-  const facts = within(world, waitMsMax, factsOf(jobs, spec));
+  const facts = within(
+    world,
+    waitMsMax,
+    factsOf(jobs, spec).catch(() => undefined),
+  );
   looks.set(spec, { until: world.monotonic() + freshMs, facts });
   return facts;
 }

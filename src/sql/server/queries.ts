@@ -19,11 +19,12 @@ interface ViewParts {
 
 type RemovalParts = ViewParts & { readonly jobs: Jobs };
 
+/** One that was terminated meanwhile is "stopped". Rejects with a Fault. */
 export async function factsOf(jobs: Jobs, spec: JobSpec<PersistentQuery>): Promise<QueryFacts> {
   const status = await jobs.status(spec);
   const gone = { state: "stopped", nodeId: null, trace: null, warnings: [], report: {} } as const;
   return {
-    ...(status.ok ? status.tasks[0] : gone),
+    ...(!status.ok && status.code === "job_not_found" ? gone : granted(status).tasks[0]),
     query: spec.config,
     group: namesOf(appOf(spec)).lagGroup,
   };

@@ -30,7 +30,8 @@ import { excerptFor } from "./excerpt.ts";
 import { describeSource, listSources, listTopics, queriesOf, type Lister } from "./listings.ts";
 import { pullEvents } from "./pull-events.ts";
 import { awaitStart, checkViewName, removeLeftovers } from "./queries.ts";
-import { demandToChange, demandToName, showsQuery, type Rights } from "./rights.ts";
+import { demandToChange, demandToName, namesIn, showsQuery, typeNamesIn } from "./rights.ts";
+import type { Rights } from "./rights.ts";
 import { checkedSettings, hasEffect, propertiesOf, settingsAfter } from "./settings.ts";
 import { aclNameOf, StoredCatalogue, type Owner } from "./stored-catalogue.ts";
 import type { WorkerAnswer, WorkerQuestion } from "./worker-statements.ts";
@@ -75,6 +76,8 @@ const assertKinds: Kinds = ["assertTopic", "assertSchema", "assertValues", "asse
 const connectorKinds: Kinds = ["createConnector", "dropConnector"];
 const repeatableKinds = [...sessionKinds, ...readingKinds, ...assertKinds, ...connectorKinds];
 const everydayKinds: Kinds = [...sessionKinds, ...readingKinds, ...assertKinds, "insertValues"];
+/** Of the catalogue they need only the sources and types that they name. */
+const narrowKinds: Kinds = [...assertKinds, ...connectorKinds, "insertValues", "select", "print"];
 
 export class Script {
   readonly statements: readonly ParsedStatement[];
@@ -260,6 +263,7 @@ export class Script {
       settings,
       parameters: this.#request.params ?? [],
     };
+    let newest = this.#stored;
     // The Worker goes on only when its next answer is asked for.
     for await (const answer of jobs.transient<WorkerAnswer>(
       { ...owner, kind: "sql", isLasting },
@@ -292,7 +296,8 @@ export class Script {
       const next = this.statements.at(++this.#at)?.statement;
       if (next === undefined || signal.aborted) return;
       // An ASSERT or a push query may have waited for minutes. Rows in a row need not each cost a trip to the leader.
-      if (kind !== "insertValues" && !(await this.#stored.isCurrent())) return;
+      if (kind !== "insertValues") newest = await StoredCatalogue.read(jobs);
+      if (!this.#stored.agreesWith(newest, neededBy(next))) return;
       await this.#finishEarlierDrop(next);
       demandToName(rights, next, this.#stored.catalogue);
       if (!needsWorker(next) || this.#viewQueryOf(next) !== null) return;
@@ -393,6 +398,12 @@ async function turnAt({ jobs, world }: ScriptParts): Promise<Disposable> {
   if (before !== undefined) await within(world, turnWaitMsMax, before);
   return { [Symbol.dispose]: turn.resolve };
 }
+
+/** undefined: all of the catalogue. A new Worker for each change of the rest would make a script ten times as slow. */
+const neededBy = (statement: Statement) =>
+  narrowKinds.includes(statement.kind)
+    ? { sources: namesIn(statement), types: typeNamesIn(statement) }
+    : undefined;
 
 const lasts = (statement: Statement): boolean =>
   statement.kind === "print" || (statement.kind === "select" && statement.query.emit !== undefined);

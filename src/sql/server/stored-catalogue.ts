@@ -60,9 +60,16 @@ export class StoredCatalogue {
     this.catalogue = changed(emptyCatalogue, entries);
   }
 
-  /** Whether nobody has changed the catalogue since this version. Rejects with a Fault. */
-  async isCurrent(): Promise<boolean> {
-    return versionOf(granted(await this.#jobs.list(kind)).specs) === versionOf(this.#specs);
+  /** Whether both have the same revisions of these entries, or lack them; without `named`, of all. */
+  agreesWith(other: StoredCatalogue, named?: Record<"sources" | "types", string[]>): boolean {
+    if (other === this) return true;
+    const names = Object.entries(named ?? {}).flatMap(([of, all]) =>
+      all.map((one) => `${of}/${one}`),
+    );
+    const wanted = named && new Set(names);
+    const versionIn = (stored: StoredCatalogue): string =>
+      versionOf(stored.#specs.filter(({ name }) => wanted?.has(name) ?? true));
+    return versionIn(this) === versionIn(other);
   }
 
   get queries(): JobSpec<PersistentQuery>[] {
