@@ -184,11 +184,9 @@ export class Appender {
   /** Answers once it is committed. Refuses precondition_failed behind a later one. A repetition adds no entry: a mirror tries
    *  again for as long as a disk is full. */
   submitSeal(seal: Seal, answer: PendingCommand["answer"]): void {
-    const { sealing } = this.#pendingState;
     if (rankOf(seal) < rankOf(this.seal)) answer(otherEpoch(this.seal, seal.epoch));
     else if (rankOf(seal) > rankOf(this.seal)) this.#push({ kind: "seal", seal, answer });
-    else if (sealing === null) answer({ ok: true });
-    else (sealing.dependents ??= []).push((lost) => answer(lost ?? { ok: true }));
+    else answerBehind(this.#pendingState.sealing, answer);
   }
 
   changeManifest(change: ManifestChange, answer: PendingCommand["answer"]): void {
@@ -204,12 +202,9 @@ export class Appender {
 
   /** From now on refuses keyed appends that were placed without knowing that count. Answers once that is committed. */
   raiseKnownCount(count: number, answer: PendingCommand["answer"]): void {
-    if (this.#parts.state.knownCount >= count) return answer({ ok: true });
-    this.#push({
-      kind: "knownCount",
-      count: Math.max(count, this.#pendingState.knownCount),
-      answer,
-    });
+    const { knownCount, raising } = this.#pendingState;
+    if (count > knownCount) this.#push({ kind: "knownCount", count, answer });
+    else answerBehind(count > this.#parts.state.knownCount ? raising : null, answer);
   }
 
   /** The partition count by which the append of this key was placed, committed or under way; -1: there is none. */
@@ -552,6 +547,12 @@ function inspectOne(bytes: Uint8Array): BatchHeader | Refusal {
   if (!header.ok || header.totalBytes === bytes.length) return header;
   const detail = `Cannot append: the batch's length must be ${bytes.length} bytes, got ${header.totalBytes}`;
   return refuse("invalid_record", detail);
+}
+
+/** For who asks what that command does already; null: it is committed. */
+function answerBehind(command: Pending | null, answer: PendingCommand["answer"]): void {
+  if (command === null) answer({ ok: true });
+  else (command.dependents ??= []).push((lost) => answer(lost ?? { ok: true }));
 }
 
 const isMismatch = ({ code }: Refusal): boolean =>

@@ -74,7 +74,7 @@ export class PendingState {
   /** The newest pending command of each kind. */
   #fence: { readonly token: string | null } | null = null;
   #seal: (Pending & { readonly seal: Seal }) | null = null;
-  #knownCount: { readonly count: number } | null = null;
+  #knownCount: (Pending & { readonly count: number }) | null = null;
 
   constructor(state: PartitionState) {
     this.#state = state;
@@ -83,6 +83,11 @@ export class PendingState {
 
   get knownCount(): number {
     return this.#knownCount?.count ?? this.#state.knownCount;
+  }
+
+  /** The command that sets `knownCount`; null: it is committed. */
+  get raising(): Pending | null {
+    return this.#knownCount;
   }
 
   get seal(): Seal {

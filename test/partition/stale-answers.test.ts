@@ -49,6 +49,19 @@ test("a marker is not left out for a seal that may never commit", async () => {
   expect(await cluster.until(ended)).toMatchObject({ ok: false });
 });
 
+test("a repeated seal or count adds no entry, and shares the fate of the first", async () => {
+  const { cluster, old } = await cutOff();
+  const before = old.replica.lastIndex;
+  const asked = ["a", "b", "c"].flatMap((key) => [
+    old.setSeal({ epoch: 0, sealed: true }),
+    old.countOfKey({ principal: "p", key, knownCount: 2 }),
+  ]);
+  await cluster.world.run(100);
+  expect(old.replica.lastIndex - before).toBe(2);
+  for (const answer of await cluster.until(Promise.all(asked)))
+    expect(answer).toMatchObject({ code: "not_leader_or_follower", sideEffects: "unknown" });
+});
+
 test("a follower between a snapshot and its first entry does not call the log start out of range", async () => {
   const cluster = await TestCluster.of(3);
   const voters = cluster.nodes.map(({ id }) => id);
