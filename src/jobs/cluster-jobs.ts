@@ -19,12 +19,14 @@ import type {
   JobsChange,
   JobSpec,
   LogLine,
+  MeantJob,
   NewJob,
   Specs,
   TaskName,
   TaskStatus,
   Transient,
 } from "./job.ts";
+import type { JobTable } from "./job-table.ts";
 import { JobsLog, specOf } from "./jobs-log.ts";
 import type { JobKind } from "./kinds.ts";
 import { Launcher, type LauncherParts } from "./launcher.ts";
@@ -41,7 +43,8 @@ export interface JobsParts extends LauncherParts, Pick<LocalTasksParts, "dir" | 
 
 /** To the node of a task. It travels as JSON, and so does its answer. */
 type Request =
-  | { readonly verb: "status" | "logs" | "restart" | "release"; readonly task: TaskName }
+  | { readonly verb: "status"; readonly task: TaskName & MeantJob }
+  | { readonly verb: "logs" | "restart" | "release"; readonly task: TaskName }
   | {
       readonly verb: "ask";
       readonly task: TaskName;
@@ -103,14 +106,14 @@ export class ClusterJobs implements Jobs {
     return done(() => this.#log.delete(job));
   }
 
-  status({ kind, name }: JobName) {
+  status({ kind, name, firstRevision }: MeantJob) {
     return done(async () => {
       const table = await this.#log.current();
-      const spec = specOf(table, { kind, name });
+      const spec = meantSpec(table, { kind, name, firstRevision });
       const places = table.placesOf(spec);
       const each = Array.from({ length: spec.tasks }, async (_, task): Promise<TaskStatus> => {
         const nodeId = places.at(task)?.nodeId ?? null;
-        const request = { verb: "status", task: { kind, name, task } } as const;
+        const request = { verb: "status", task: { kind, name, task, firstRevision } } as const;
         const asked = nodeId === null ? null : this.#call<TaskStatus>(nodeId, request, callMs);
         const state = spec.target === "running" ? "unassigned" : spec.target;
         const unknown = { task, state, trace: null, warnings: [], report: {} } as const;
@@ -228,7 +231,7 @@ export class ClusterJobs implements Jobs {
     if ("id" in request)
       return request.verb === "leave" ? this.#talks.end(request.id) : this.#talks.next(request.id);
     const { verb, task } = request;
-    const spec = specOf(await this.#log.current(), task);
+    const spec = meantSpec(await this.#log.current(), task);
     if (request.verb === "piece")
       return await this.#local.readPiece(spec, task.task, request.wanted);
     if (verb === "release") return await this.#local.find(spec, task.task)?.done;
@@ -261,6 +264,13 @@ export class ClusterJobs implements Jobs {
       if (fetched !== "done") this.#call(to, { verb: "leave", id }, callMs).catch(() => undefined);
     }
   }
+}
+
+/** Throws the Fault job_not_found. */
+function meantSpec(table: JobTable, job: MeantJob): JobSpec {
+  const spec = specOf(table, job);
+  if ((job.firstRevision ?? spec.firstRevision) === spec.firstRevision) return spec;
+  throw new Fault("job_not_found", `The ${job.kind} ${job.name} was deleted`);
 }
 
 function done<Members>(work: () => Promise<Members>): Promise<({ ok: true } & Members) | Refusal> {

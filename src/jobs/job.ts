@@ -44,6 +44,9 @@ export interface JobSpec<Config = unknown> extends NewJob<Config> {
   readonly firstRevision: number;
 }
 
+/** With `firstRevision`, no later job of that name: it may be somebody else's. */
+export type MeantJob = JobName & Partial<Pick<JobSpec, "firstRevision">>;
+
 /** "restarting": it failed and waits for its next try. "failed": so it did five times in a row; it is still tried. */
 export type TaskState = "unassigned" | "running" | "restarting" | "failed" | Target;
 
@@ -124,8 +127,8 @@ export interface Jobs {
   /** Its tasks are ended and their state folders removed. Refuses job_not_found. */
   delete(job: JobName): Promise<Done>;
 
-  /** One a task, as its node tells now. */
-  status(job: JobName): Promise<Done<{ readonly tasks: readonly TaskStatus[] }>>;
+  /** One a task, as its node tells now. Refuses job_not_found. */
+  status(job: MeantJob): Promise<Done<{ readonly tasks: readonly TaskStatus[] }>>;
   /** The last 200 lines that it wrote on the node where it is now. */
   logs(task: TaskName): Promise<Done<{ readonly lines: readonly LogLine[] }>>;
   /** Now, without a back-off. */

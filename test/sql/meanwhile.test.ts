@@ -6,6 +6,8 @@ import { ClusterJobs } from "../../src/jobs/cluster-jobs.ts";
 import { connectorStatement } from "../../src/sql/server/connectors.ts";
 import type { WorkerQuestion } from "../../src/sql/server/worker-statements.ts";
 import { parseStatements } from "../../src/sql/parser.ts";
+import { Pulls } from "../../src/sql/pull.ts";
+import { eventually } from "../connect/rest.ts";
 import { startSecureNode } from "../security/secure-node.ts";
 import { orders, revenue, sqlAt } from "./node-sql.ts";
 
@@ -59,6 +61,32 @@ test("a query whose state cannot be asked for is not shown as stopped, and its t
   expect(await sql.rows("SELECT * FROM revenue")).toEqual([]);
   status.mockResolvedValue(refuse("job_not_found", "It was terminated meanwhile"));
   expect((await sql.rows("SHOW QUERIES"))[0]).toContain("STOPPED");
+}, 120_000);
+
+const load = (name: string) => `${orders.replaceAll("orders", `${name}_in`)}
+  INSERT INTO ${name} WITH (QUERY_ID='LOAD') SELECT * FROM ${name}_in;`;
+
+test("a slow reader hears nothing of another's query that has taken the id of one of its own", async () => {
+  await using node = await startSecureNode();
+  const sql = sqlAt(node.url, node.admin);
+  for (const name of ["orders*", "REVENUE", "view.revenue"])
+    await node.allow("eve", "read", "topic", name);
+  await sql.rows(`${orders} ${load("orders")} ${revenue}`);
+  using lines = spyOn(Pulls.prototype, "lines");
+  lines.mockImplementationOnce(async function (this: Pulls, ...asked) {
+    lines.mockRestore();
+    await sql.rows(`TERMINATE LOAD; ${orders.replaceAll("orders", "hidden")} ${load("hidden")}`);
+    await node.send(node.admin, "DELETE /v1/topics/hidden_in");
+    await eventually(
+      () => sql.rows("SHOW QUERIES"),
+      (rows) => String(rows).includes("dropped and made again"),
+    );
+    return await this.lines(...asked);
+  });
+  const answer = await sqlAt(node.url, await node.keyOf("eve")).post({
+    sql: "SELECT * FROM revenue",
+  });
+  expect(await answer.text()).toMatch(/^(?!.*hidden).*"done"/s);
 }, 120_000);
 
 test("TERMINATE ALL deletes the state of the others where that of one cannot be deleted", async () => {

@@ -33,14 +33,14 @@ export async function factsOf(jobs: Jobs, spec: JobSpec<PersistentQuery>): Promi
 /** Resolves once it knows where it begins in its topics, and its view can be asked; else with why it has not started. */
 export async function awaitStart(
   jobs: Jobs,
-  id: string,
+  spec: JobSpec<PersistentQuery>,
   signal: AbortSignal,
 ): Promise<string | null> {
   try {
-    await firstOf(jobs.ask(jobOfQuery(id), "started", signal));
+    await firstOf(jobs.ask(jobOfQuery(spec.config.id), "started", signal));
     return null;
   } catch (thrown) {
-    const status = await jobs.status(jobOfQuery(id));
+    const status = await jobs.status(spec);
     const trace = status.ok ? status.tasks[0].trace : null;
     return trace?.split("\n")[0] ?? messageOf(thrown);
   }

@@ -384,7 +384,8 @@ export class Script {
     const { jobs, signal } = this.#parts;
     let notes = "";
     for (const { of, name, value } of changes) {
-      const why = of === "queries" && value !== null ? await awaitStart(jobs, name, signal) : null;
+      if (of !== "queries" || value === null) continue;
+      const why = await awaitStart(jobs, this.#stored.query(name), signal);
       if (why !== null) notes += `. ${name} has not started yet, and is tried again: ${why}`;
     }
     return notes;
