@@ -9,7 +9,7 @@ import { granted } from "../errors.ts";
 import type { Asked } from "../mirror/source.ts";
 import type { SavedStream } from "./manifest.ts";
 import type { Question } from "./protocol.ts";
-import { restoredIdOf } from "./restored-topics.ts";
+import { backupTimeOf, restoredIdOf } from "./restored-topics.ts";
 
 /** Those of the topics, a fork behind its source. Cost: the catalog's log is read. */
 export async function savedStreams(
@@ -31,7 +31,7 @@ export async function savedStreams(
 }
 
 /** Each gets the id that its restored topic has here, and its whole TTL. Passed over: a path that has a stream, and a fork whose
- *  source was not restored. */
+ *  source was not restored from the same backup: in another, that path may be another stream's. */
 export async function restoreStreams(
   asked: Asked,
   { streams }: Question<"streams">,
@@ -39,15 +39,18 @@ export async function restoreStreams(
   const { world, broker } = asked;
   granted(await broker.cluster.catchUp());
   const restoredId = (path: string) => restoredIdOf(asked, topicOf(checkedPath(path)));
+  const backupOf = (path: string) => backupTimeOf(broker.controller.state.topic(topicOf(path))!);
   await catalogOf({ world, broker }).change((table) => {
     const added = new Set<string>();
-    const isThere = (path: string) =>
-      added.has(path) || (table.streams.has(path) && restoredId(path) !== null);
+    const hasSource = ({ path, fork }: SavedStream) =>
+      fork === null ||
+      ((added.has(fork.source) || table.streams.has(fork.source)) &&
+        restoredId(fork.source) !== null &&
+        backupOf(fork.source) === backupOf(path));
     return streams.flatMap((saved) => {
-      const { path, fork, state } = saved;
+      const { path, state } = saved;
       const topicId = restoredId(path);
-      if (topicId === null || table.streams.has(path) || (fork !== null && !isThere(fork.source)))
-        return [];
+      if (topicId === null || table.streams.has(path) || !hasSource(saved)) return [];
       added.add(path);
       const deadline = state === "live" ? deadlineOf(saved, world.now()) : null;
       return rows.stream(path, { ...saved, topicId, deadline });

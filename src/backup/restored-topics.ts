@@ -36,7 +36,7 @@ export async function begin(
   if (there !== null) {
     const state = stateOf(there, wanted.origin);
     const ends = state === "begun" && !isDryRun ? await endsOf(asked, there) : [];
-    const from = isBeingRestored(there) && there.owner!.originId.split(" ")[1];
+    const from = isBeingRestored(there) && backupTimeOf(there);
     // "The newest" and "--until 1d" mean another backup by now.
     const goOn = `it is half restored from another backup; to go on with that: --until ${from}`;
     const notes = state === "taken" && from ? [goOn] : [];
@@ -98,6 +98,9 @@ export function restoredIdOf({ broker }: Asked, name: string): string | null {
   const topic = broker.controller.state.topic(name);
   return topic?.owner?.originId.startsWith(restoredOrigin) ? topic.topicId : null;
 }
+
+/** When the backup was taken that a restored topic has come from. */
+export const backupTimeOf = ({ owner }: TopicState): string => owner!.originId.split(" ")[1];
 
 function stateOf(topic: TopicState, origin: string): Answer<"begin">["state"] {
   if (topic.owner?.originId !== restoredOrigin + origin) return "taken";

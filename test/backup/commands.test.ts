@@ -170,6 +170,29 @@ test("a backup or a restore of a fork without its source says what is missing", 
   expect(await (await b.send(b.admin, `GET ${streams}/branch`)).json()).toEqual(["hello"]);
 });
 
+test("a restored fork takes no stream of another backup for its source", async () => {
+  using earlier = newFolder();
+  using later = newFolder();
+  await using a = await startSite();
+  await using b = await startSite();
+  const [main, branch] = ["main", "branch"].map(
+    (path) => `/compat/durable-streams/v1/stream/${path}`,
+  );
+  await a.send(a.admin, `PUT ${main}`, ["hello"]);
+  await a.send(a.admin, `PUT ${branch}`, undefined, { "stream-forked-from": main });
+  await ran(a, `backup ${earlier.path}`);
+  for (const path of [branch, main]) await a.send(a.admin, `DELETE ${path}`);
+  await a.send(a.admin, `PUT ${main}`, ["hidden"]);
+  await ran(a, `backup ${later.path}`);
+  await ran(b, `restore ${later.path}`);
+  await ran(b, `restore ${earlier.path} --topic branch`);
+  expect(await (await b.send(b.admin, `GET ${branch}`)).text()).toContain("STREAM_NOT_FOUND");
+
+  await b.send(b.admin, `DELETE ${main}`);
+  for (const topic of ["main", "branch"]) await ran(b, `restore ${earlier.path} --topic ${topic}`);
+  expect(await (await b.send(b.admin, `GET ${branch}`)).json()).toEqual(["hello"]);
+});
+
 test("a key that may not read everything gets no backup that looks whole", async () => {
   using folder = newFolder();
   await using a = await startSite();
