@@ -30,9 +30,9 @@ export interface FlushExtras {
   /** Rows of the journal itself. */
   readonly notes: readonly LogRow[];
   /** Replicas whose commit index moved since the last row. */
-  readonly committed: Iterable<ReplicaLog>;
+  readonly committed: readonly ReplicaLog[];
   /** Replicas whose log start moved since the last row. */
-  readonly trimmed: Iterable<ReplicaLog>;
+  readonly trimmed: readonly ReplicaLog[];
 }
 
 export class Flush {
@@ -58,7 +58,7 @@ export class Flush {
     this.rows = [...extras.notes];
     this.sync = extras.notes.length > 0;
     for (const write of writes) this.#addWrite(write);
-    this.#addStarts([...extras.trimmed]);
+    this.#addStarts(extras.trimmed);
     if (this.rows.length > 0 || this.sync) this.#addHardStates(extras.committed);
   }
 
@@ -116,7 +116,7 @@ export class Flush {
   }
 
   /** Commit indexes that moved ride along with a flush that takes place anyway. */
-  #addHardStates(committed: Iterable<ReplicaLog>): void {
+  #addHardStates(committed: readonly ReplicaLog[]): void {
     for (const log of committed)
       if (!this.#hardStates.has(log)) this.#hardStates.set(log, log.hardState);
     if (this.#hardStates.size === 0) return;

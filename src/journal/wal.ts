@@ -62,7 +62,7 @@ export class Wal {
   /** Files in which nothing lives, and which the disk has refused to delete. */
   readonly #undeleted: string[] = [];
   #salt = 0n;
-  /** Where the next frame begins; null: the active file takes none any more. */
+  /** Where the next frame begins; null: the active file takes none any more, and begin() comes next. */
   #position: number | null = null;
 
   constructor(parts: WalParts, found: FoundWal) {
@@ -82,11 +82,6 @@ export class Wal {
     const file = this.files.at(-1);
     assert(file !== undefined, "The journal has no flat file yet");
     return file;
-  }
-
-  /** The active file was given up, or there is none yet: begin() comes next. */
-  get ended(): boolean {
-    return this.#position === null;
   }
 
   /** The next file takes its first frame: a checkpoint, and rows behind it. May be tried again after a fault. */

@@ -161,12 +161,8 @@ export class Writer {
 
   /** Resolves when all that was answered is on the platter, commit indexes too. */
   sync(): Promise<void> {
-    const isBehind = this.#isRelaxed || this.#committed.size > 0;
+    const isBehind = this.#parts.settings.durability === "os" || this.#committed.size > 0;
     return isBehind ? this.note([hardStateRow([])]) : Promise.resolve();
-  }
-
-  get #isRelaxed(): boolean {
-    return this.#parts.settings.durability === "os";
   }
 
   /** Writes rows of the journal itself with the next flush; their batches are borrowed until it settles. They pass when
@@ -242,7 +238,7 @@ export class Writer {
   #mustRoll(): boolean {
     const { settings, wal, world } = this.#parts;
     const { bytes, rows } = this.#news;
-    if (wal.ended || this.#rollWanted) return true;
+    if (this.#rollWanted) return true;
     const old = rows > 0 && world.monotonic() - wal.active.since > settings.fileMsMax;
     return bytes >= settings.fileBytesMax || rows >= settings.fileRowsMax || old;
   }
@@ -250,12 +246,11 @@ export class Writer {
   /** False: the full files before this one cannot be sealed, so that it takes what comes. That is not much: clients are
    *  refused. But on a full disk nothing could be deleted if it had to wait. */
   async #roll(): Promise<boolean> {
-    const { wal, world } = this.#parts;
-    this.#rollStart = world.monotonic();
+    this.#rollStart = this.#parts.world.monotonic();
     try {
       const hasRoom = await this.#holdEntries(this.#parts.roomForFullFile());
       if (this.#fault !== null || this.#closed) return true;
-      if (hasRoom === false && !wal.ended) return false;
+      if (hasRoom === false) return false;
       await this.begin([]);
     } catch (error) {
       this.#stop(asFault(error));
