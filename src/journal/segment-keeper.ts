@@ -16,10 +16,9 @@ import type { FlatFile } from "./flat-file.ts";
 import { mergeSources } from "./merge-source.ts";
 import { Unreadable, wholeHead, type SegmentFiles, type SegmentHead } from "./segment-file.ts";
 import { SegmentDeaths } from "./segment-deaths.ts";
-import { isShared, jobOf, segmentName, writeSegments } from "./segment-job.ts";
+import { isShared, jobOf, segmentName, writeSegments, type SegmentJob } from "./segment-job.ts";
 import type { Dead, LivingLog, LogBytes, SealJob, Sealed } from "./segments.ts";
-import type { SegmentDamage, SegmentsFound } from "./segments.ts";
-import type { LogName, Merged } from "./segments.ts";
+import type { LogName, Merged, SegmentDamage, SegmentsFound } from "./segments.ts";
 import { blockBytesOf, type Block, type Run } from "./block.ts";
 import {
   cleanPass,
@@ -55,12 +54,9 @@ export type JobKind = "write" | "merge" | "clean";
 export class SegmentKeeper {
   /** Those that are under way. */
   readonly #jobs = new Map<JobKind, CleanSteps<unknown>>();
+  readonly #parts: KeeperParts;
   readonly #files: SegmentFiles;
   readonly #catalogue: Catalogue;
-  readonly #openFlat: (name: string) => FlatFile;
-  readonly #onSeal: KeeperParts["onSeal"];
-  readonly #setAside: KeeperParts["setAside"];
-  readonly #filesPerMerge: number;
   #nextJob = 1;
   /** open() has succeeded: until then `#nextJob` may be the name of a file that lives. */
   #isOpen = false;
@@ -77,17 +73,14 @@ export class SegmentKeeper {
   readonly #deaths: SegmentDeaths;
 
   constructor(parts: KeeperParts) {
+    this.#parts = parts;
     this.#files = parts.files;
     this.#catalogue = parts.catalogue;
-    this.#openFlat = parts.openFlat;
-    this.#onSeal = parts.onSeal;
-    this.#setAside = parts.setAside;
-    this.#filesPerMerge = parts.filesPerMerge ?? filesPerMerge;
     this.#deaths = new SegmentDeaths(parts.files, parts.catalogue);
   }
 
   open(logs: readonly LivingLog[]): SegmentsFound {
-    const setAside = this.#setAside?.() ?? [];
+    const setAside = this.#parts.setAside?.() ?? [];
     const found = this.#files.list();
     const known = this.#catalogue.files().map(({ name }) => name);
     this.#nextJob = 1 + Math.max(jobOf(found.at(-1) ?? ""), this.#catalogue.lastJob());
@@ -188,15 +181,13 @@ export class SegmentKeeper {
 
   /** Seals flat files, a few MB a step. */
   *write(job: SealJob): Generator<void, Sealed, undefined> {
-    for (const { name } of job.files) this.#onSeal?.(name);
+    for (const { name } of job.files) this.#parts.onSeal?.(name);
     for (const { log } of job.logs) this.#deaths.begins(log);
-    const sources = flatSources(job, this.#openFlat);
+    const sources = flatSources(job, this.#parts.openFlat);
     this.#isSealing = true;
     try {
-      const { logs, damage } = sources;
-      const heads = yield* writeSegments(this.#files, { number: this.#nextJob++, merges: 0, logs });
-      this.#enterOrRemove(heads);
-      return { logs: this.#catalogue.bytes(job.logs), damage };
+      yield* this.#make({ merges: 0, logs: sources.logs });
+      return { logs: this.#catalogue.bytes(job.logs), damage: sources.damage };
     } finally {
       this.#isSealing = false;
       sources.close();
@@ -213,7 +204,7 @@ export class SegmentKeeper {
       if (this.#looks < untilLook) passed.add(name);
     const files = this.#catalogue.files("candidates").filter(({ name }) => !passed.has(name));
     const bytesMax = Math.min(roomBytes, mergeBytesMax);
-    const due = dueFiles(files, { count: this.#filesPerMerge, bytesMax });
+    const due = dueFiles(files, { count: this.#parts.filesPerMerge ?? filesPerMerge, bytesMax });
     if (due.length === 0) {
       this.#looks += 1;
       return false;
@@ -223,8 +214,7 @@ export class SegmentKeeper {
     try {
       const logs = mergeSources(this.#files, this.#catalogue, this.#merging);
       const merges = 1 + Math.max(...due.map((file) => file.merges));
-      const heads = yield* writeSegments(this.#files, { number: this.#nextJob++, merges, logs });
-      this.#enterOrRemove(heads, this.#merging);
+      yield* this.#make({ merges, logs }, this.#merging);
       this.#drop(this.#dropped);
     } catch (error) {
       if (!(error instanceof Fault)) throw error;
@@ -264,9 +254,13 @@ export class SegmentKeeper {
     const logs = [
       { log, logId, bytes: blockBytesOf(blocks), blocks: () => blocks, parts: () => [] },
     ];
-    this.#enterOrRemove(
-      yield* writeSegments(this.#files, { number: this.#nextJob++, merges: 0, logs }),
-    );
+    yield* this.#make({ merges: 0, logs });
+  }
+
+  /** Writes the segments of the next job and enters them, in the place of `merged`. */
+  *#make(job: Omit<SegmentJob, "number">, merged?: readonly string[]): Generator<void, void> {
+    const heads = yield* writeSegments(this.#files, { ...job, number: this.#nextJob++ });
+    this.#enterOrRemove(heads, merged);
   }
 
   /** The file gets the name of a new job, for all that older jobs hold is dead after a pass (Dead.cleaned). */

@@ -373,7 +373,7 @@ export const upkeepMutants: readonly Mutant[] = [
   {
     id: "upkeep: a segment that was given up is entered when it is put back",
     file: "src/journal/segment-keeper.ts",
-    find: "this.#setAside?.() ?? []",
+    find: "this.#parts.setAside?.() ?? []",
     replace: "[] as string[]",
     test: "test/node/accept-loss-freed.test.ts",
   },
