@@ -104,8 +104,9 @@ class OpenJournal implements Journal {
   readonly #onLostFlushes: (() => void) | undefined;
   /** The newest frame that was there at the start. */
   readonly #found: number;
-  /** Losses that the start found, and those that were met since. */
-  #damageAtOpen = 0;
+  /** Losses that the start found or noteLoss() was told of, and those that were met in rows since. While both are 0, nobody looks
+   *  for damaged replicas. */
+  #damageNoted = 0;
   #damageMet = 0;
   #closing: Promise<void> | null = null;
 
@@ -180,7 +181,7 @@ class OpenJournal implements Journal {
     await this.#stateFiles.open();
     for (const log of this.#table.logs.values()) {
       nameHoles(log);
-      this.#damageAtOpen += log.damage.length;
+      this.#damageNoted += log.damage.length;
       // Whoever wrote it is gone.
       log.abandonPartial();
       log.queued = log.durableEnd();
@@ -329,7 +330,9 @@ class OpenJournal implements Journal {
     const log = this.#log(replica);
     const range = { ...noEntry, detail };
     log.voteFloor = null;
-    if (log.noteDamage(range)) await this.#noteDamage(log, range);
+    if (!log.noteDamage(range)) return;
+    this.#damageNoted++;
+    await this.#noteDamage(log, range);
   }
 
   notePassedOver(replica: LocalReplicaId, index: LogIndex): void {
@@ -488,7 +491,7 @@ class OpenJournal implements Journal {
       slab_bytes_allocated: this.#slabs.bytesAllocated,
       flat_pages_read: this.#reading.counters.flatPages,
       sealed_pages_read: this.#reading.counters.sealedPages,
-      damage: this.#damageAtOpen + this.#damageMet,
+      damage: this.#damageNoted + this.#damageMet,
       damaged_rows_met: this.#damageMet + this.stateCopies.used,
       ranges_mended: this.copies.mended,
       files: this.#wal.files.length,

@@ -374,3 +374,22 @@ test("a running node that cannot be asked does not count as lost, unless it star
   for (const code of ["shutting_down", "invalid_request"] as const)
     expect(await planAfter(code)).toMatchObject({ survivors: [1] });
 });
+
+test("a replica that is found to have forgotten its vote is counted and named at once, as after a restart", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const created = cluster.broker(1).topics.create({ name: "t", replicas: [[1, 2, 3]] });
+  const logId = `${must(await cluster.until(created)).topicId}/0`;
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  await cluster.world.run(1_000);
+  // Nobody is left who could replace it.
+  for (const nodeId of [1, 2]) cluster.node(nodeId).crash();
+  const node = cluster.node(3);
+  const told = () => [node.broker.replicasWithDamage, node.broker.warnings().join()];
+  await cluster.until(node.loseVote(logId));
+  await cluster.world.run(60_000);
+  const before = told();
+  node.crash();
+  await cluster.until(node.start());
+  const named = [1, expect.stringContaining("a test says so")];
+  expect({ before, after: told() }).toEqual({ before: named, after: named });
+});
