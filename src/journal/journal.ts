@@ -218,8 +218,6 @@ export interface JournalHealth {
   /** Not even metadata is written: it has failed, or is full to the last byte. */
   readonly isStopped?: boolean;
   readonly detail: string;
-  /** Bytes waiting for the writer. */
-  readonly queuedBytes: number;
   /** Age of the oldest flush that is under way, or of the wait for the next file, ms. */
   readonly oldestFlushMs: number;
 }

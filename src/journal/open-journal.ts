@@ -303,7 +303,7 @@ class OpenJournal implements Journal {
     const { entries = [], state } = write;
     if (state !== undefined && !followsState(log, state)) throw stateGivenUp(log, state);
     if (!holdsData(entries)) return;
-    const refusal = write.usesReserve === true ? (fault ?? this.#compactor.stuck) : this.#refusal();
+    const refusal = write.usesReserve === true ? this.#fault : this.#refusal();
     if (refusal !== null) throw refusal;
     const bytes = batchBytesOf(entries);
     const { queueBytesMax } = this.#settings;
@@ -313,9 +313,14 @@ class OpenJournal implements Journal {
     throw new Fault("overloaded", detail);
   }
 
+  /** Why no entries are taken, whatever room is free. */
+  get #fault(): Fault | null {
+    return this.#writer.fault ?? this.#compactor.stuck;
+  }
+
   /** Why clients' entries are refused. */
   #refusal(): Fault | null {
-    return this.#writer.fault ?? this.#compactor.stuck ?? this.#shortOfSpace();
+    return this.#fault ?? this.#shortOfSpace();
   }
 
   #shortOfSpace(): Fault | null {
@@ -446,21 +451,15 @@ class OpenJournal implements Journal {
   }
 
   get healthState(): JournalHealth["state"] {
-    const fault = this.#writer.fault ?? this.#compactor.stuck;
+    const fault = this.#fault;
     if (fault !== null) return fault.code === "storage_full" ? "full" : "failed";
     return stateOfSpace[this.#space.level];
   }
 
   health(): JournalHealth {
-    const { bytesPending: queuedBytes, oldestFlushMs } = this.#writer;
-    const isStopped = (this.#writer.fault ?? this.#compactor.stuck) !== null;
-    return {
-      state: this.healthState,
-      isStopped,
-      detail: this.#detail(),
-      queuedBytes,
-      oldestFlushMs,
-    };
+    const { oldestFlushMs } = this.#writer;
+    const isStopped = this.#fault !== null;
+    return { state: this.healthState, isStopped, detail: this.#detail(), oldestFlushMs };
   }
 
   #detail(): string {

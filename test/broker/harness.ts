@@ -16,7 +16,7 @@ const slabs = createSlabPool();
 /** A journal in good health that holds what the logs hold. */
 function scriptedJournal(logs: ScriptedPartitions): Journal {
   return {
-    health: () => ({ state: "ok", detail: "", queuedBytes: 0, oldestFlushMs: 0 }),
+    health: () => ({ state: "ok", detail: "", oldestFlushMs: 0 }),
     metrics: () => ({}),
     stateCopies: { lost: [] },
     stopWaitingForRoom: () => undefined,

@@ -310,7 +310,7 @@ export class ArrayJournal implements Journal {
   }
 
   health(): JournalHealth {
-    return { state: this.healthState, detail: this.healthState, queuedBytes: 0, oldestFlushMs: 0 };
+    return { state: this.healthState, detail: this.healthState, oldestFlushMs: 0 };
   }
 
   metrics(): Readonly<Record<string, number>> {
