@@ -288,3 +288,24 @@ test("a plugin that takes no record at a time is told so, though its close() has
   using _ = spyOn(sqlSink, "open").mockResolvedValue(writer as never);
   expect(await copy("none", 1).catch(String)).toContain("recordsMax must be 1 or more, got NaN");
 });
+
+test("a sink warns while its reads are refused, and no longer once one is answered", async () => {
+  database.exec("CREATE TABLE refused (id)");
+  await broker.send("refused", [{ value: { id: 1 } }]);
+  const detail = "refused-0 has no leader";
+  const problem = { code: "not_leader_or_follower", status: 503, detail, retryable: true };
+  let refusals = 1;
+  const refusing = connect(broker.url, {
+    fetch: async (url, init) =>
+      /\/topics\/refused\/records\?.*waitMs/.test(url) && refusals-- > 0
+        ? Response.json({ ...problem, sideEffects: "none" }, { status: 503 })
+        : await fetch(url, init),
+  });
+  warnings.length = 0;
+  await copy("refused", 1, undefined, refusing);
+  const at = warnings.findIndex((text) => text !== null);
+  expect(warnings.slice(at, at + 2)).toEqual([
+    expect.stringMatching(/^Cannot read refused, trying again: .*has no leader/),
+    null,
+  ]);
+});

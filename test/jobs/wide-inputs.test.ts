@@ -31,7 +31,7 @@ async function expectShortCursors(count: number, read: (client: Client) => unkno
 test("a sink reads the widest topic by several cursors", async () => {
   const place = { topic: "t", topicId, partitionCount: partitions, end: 0 };
   const span = offsets.map((offset, partition) => ({ ...place, partition, offset }));
-  await expectShortCursors(10, (client) => new SinkReader(client, [span], 500));
+  await expectShortCursors(10, (client) => new SinkReader(client, [span], { maxRecords: 500 }));
 });
 
 test("a sink of a thousand topics does not read a megabyte of each ahead", () => {
@@ -39,7 +39,7 @@ test("a sink of a thousand topics does not read a megabyte of each ahead", () =>
   const read = (_: string, { maxBytes = 2 ** 20 }) => new Promise(() => (bytes += maxBytes));
   const place = { topicId, partitionCount: 1, partition: 0, offset: 0, end: 0 };
   const spans = Array.from({ length: 1_000 }, (_, at) => [{ ...place, topic: `t${at}` }]);
-  new SinkReader({ read } as unknown as Client, spans, 500).close();
+  new SinkReader({ read } as unknown as Client, spans, { maxRecords: 500 }).close();
   expect(bytes).toBeWithin(60e6, 70e6);
 });
 

@@ -1,5 +1,6 @@
 // Reads the partitions of a sink's task: one long poll a topic (several for a very wide one), each one page ahead of the sink.
 
+import { LinkedSignal } from "../../../edge/client/attempt.ts";
 import type { Client, Page } from "../../../edge/client/client.ts";
 import { portions } from "../../portions.ts";
 import { CursorWriter, positionsPerRequestMax } from "../../records/cursor.ts";
@@ -41,8 +42,17 @@ export type Span = readonly (SinkPartition & { readonly until?: number })[];
 /** Pages that wait for the sink share `all`; one record comes, however large. */
 const pageBytes = { min: 16 * 1024, max: 1024 * 1024, all: 64 * 1024 * 1024 };
 
+interface SinkReading {
+  readonly maxRecords: number;
+  /** Told why a read is being tried again; null: none is. */
+  readonly warn?: (trouble: string | null) => void;
+}
+
 export class SinkReader {
   readonly #client: Client;
+  readonly #warn: SinkReading["warn"];
+  /** Of the polls that the client is trying again: it does so for minutes, which would look like a topic without records. */
+  readonly #troubles = new Map<Span, string>();
   readonly #size: { readonly maxRecords: number; readonly maxBytes: number };
   readonly #closed = new AbortController();
   /** Each hands out its page and asks for the next, or throws. */
@@ -51,8 +61,9 @@ export class SinkReader {
   #parts: Arrival[] = [];
   #wake: () => void = () => undefined;
 
-  constructor(client: Client, spans: Iterable<Span>, maxRecords: number) {
+  constructor(client: Client, spans: Iterable<Span>, { maxRecords, warn }: SinkReading) {
     this.#client = client;
+    this.#warn = warn;
     const polls = [...spans].flatMap((span) => portions(span, positionsPerRequestMax));
     const share = Math.floor(pageBytes.all / polls.length);
     this.#size = { maxRecords, maxBytes: Math.max(pageBytes.min, Math.min(share, pageBytes.max)) };
@@ -73,6 +84,7 @@ export class SinkReader {
   }
 
   close(): void {
+    this.#warn?.(null);
     this.#closed.abort();
   }
 
@@ -80,12 +92,17 @@ export class SinkReader {
     const open = span.filter(({ offset, until = Infinity }) => offset < until);
     if (open.length === 0) return;
     const [{ topic, topicId }] = open;
+    const link = new LinkedSignal([this.#closed.signal]);
+    const onRetry = ({ message }: Error): void => {
+      this.#troubles.set(open, `Cannot read ${topic}, trying again: ${message}`);
+      this.#tellTrouble();
+    };
     try {
       const page = await this.#client.read(topic, {
         from: { cursor: new CursorWriter(topicId, "some").write(open) },
         ...this.#size,
         waitMs: 25_000,
-        signal: this.#closed.signal,
+        signal: Object.assign(link.signal, { onRetry }),
       });
       this.#arrived.push(() => this.#take(open, page));
     } catch (thrown) {
@@ -93,7 +110,13 @@ export class SinkReader {
         throw thrown;
       });
     }
+    link.release();
+    if (this.#troubles.delete(open)) this.#tellTrouble();
     this.#wake();
+  }
+
+  #tellTrouble(): void {
+    if (!this.#closed.signal.aborted) this.#warn?.(this.#troubles.values().next().value ?? null);
   }
 
   #take(span: Span, page: Page): Arrival {

@@ -105,7 +105,10 @@ export class SinkSession {
     const bury = (letters: readonly AtomicRecord[]) => this.#bury(letters, fence);
     const delivery = new Delivery({ instance, settings, progress, writer, bury });
     const spans = Map.groupBy(places, ({ topic }) => topic).values();
-    const reader = new SinkReader(client, spans, settings["consumer.override.max.poll.records"]);
+    const reader = new SinkReader(client, spans, {
+      maxRecords: settings["consumer.override.max.poll.records"],
+      warn: (trouble) => this.#task.warn("reading", trouble),
+    });
     const wake = (): void => reader.wake();
     signal.addEventListener("abort", wake);
     try {
