@@ -5,9 +5,9 @@
 // (choice.ts), how messages travel (answer.ts).
 
 import type { TopicView } from "../../../src/broker/broker.ts";
-import { granted, refusalOf, type Refusal } from "../../../src/errors.ts";
+import { granted, refusalOf, refuse, type Refusal } from "../../../src/errors.ts";
 import type { Member } from "../../../src/sockets/crowd.ts";
-import { tailTimes } from "../../contract/names.ts";
+import { headerNames, tailTimes } from "../../contract/names.ts";
 import type { Deadline } from "../deadlines.ts";
 import { problemOf } from "../problem.ts";
 import { TailConnection, type TailLine, type TailStart } from "../tail-connection.ts";
@@ -199,8 +199,18 @@ export class Tails implements Member {
   }
 
   #giveSign(): void {
+    if (this.#wouldMissTopics()) return this.#end(cutOff());
     if (this.#channel.hasRoom) this.#send({ type: "checkpoint" });
     else this.#awaitSign(tailTimes.commentMs);
+  }
+
+  /** Only the tail of a topic notices a cut (lag-watch.ts). Without one, a checkpoint would pass for "none was made". */
+  #wouldMissTopics(): boolean {
+    const { services, context } = this.#call;
+    const { cluster } = services.broker;
+    if (this.#followed.size > 0 || context.headers[headerNames.consistency] === "local")
+      return false;
+    return !cluster.spansRegions() && cluster.isInMinority();
   }
 
   /** No later than in so many ms. */
@@ -227,4 +237,10 @@ export class Tails implements Member {
     this.left();
     this.#channel.end(why);
   }
+}
+
+function cutOff(): Refusal {
+  const detail =
+    "Cannot hear of new topics here: this node has no connection to most of the cluster. Ask another node";
+  return refuse("node_unreachable", detail, { retryAfterMs: 1_000 });
 }
