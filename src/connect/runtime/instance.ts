@@ -5,6 +5,7 @@
 import { RivuletError } from "../../../edge/client/client.ts";
 import { innerOf } from "../../jobs/messages.ts";
 import type { Task, TaskContext } from "../../jobs/task.ts";
+import type { Timer } from "../../world.ts";
 import { list, parseConfig, type ConfigOf, type ConfigTable, type RawConfig } from "../config.ts";
 import type { ConnectorSpec } from "../connector-spec.ts";
 import { pause, type Connector, type ConnectorContext } from "../plugin.ts";
@@ -70,9 +71,14 @@ export function redacted(thrown: unknown, redact: Revealed["redact"]): unknown {
   return typeof thrown === "string" ? redact(thrown) : thrown;
 }
 
+/** Longer than the client tries one request: a cause that lasts has ended the next session by then. */
+const setbackShownMs = 180_000;
+
 /** Calls `session` until the task ends: again when it returns, when another has raised the fence, and when a commit has no
  *  answer. Each begins by raising the fence and reading what counts. */
 export async function inSessions(task: Task, session: () => Promise<void>): Promise<void> {
+  let shown: Timer | undefined;
+  using _ = { [Symbol.dispose]: () => shown?.cancel() };
   while (!task.signal.aborted) {
     try {
       await session();
@@ -84,6 +90,12 @@ export async function inSessions(task: Task, session: () => Promise<void>): Prom
           thrown.retryable);
       if (!isPassing) throw thrown;
       task.log("warn", `Going on from what was committed: ${thrown.message}`);
+      // Else a task that can never begin, or write, would show as running and no more.
+      if (thrown.retryable) {
+        task.warn("setback", `It had to begin anew in the last three minutes: ${thrown.message}`);
+        shown?.cancel();
+        shown = task.world.setTimer(setbackShownMs, () => task.warn("setback", null));
+      }
       await pause(task, 200 + 300 * task.world.random());
     }
   }
