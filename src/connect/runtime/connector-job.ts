@@ -18,10 +18,12 @@ import { SourceSession } from "./source-task.ts";
 
 const keyless = `The connector was saved without a key, so it runs as ${anonymous.principal}, who lacks a right. To give it yours, save it again: by "rivulet connect create", or in the console`;
 
-export async function run(task: Task<ConnectorSpec>): Promise<void> {
-  const { spec, index } = task;
-  const instance = await instanceOf(task, spec.config, { index, count: spec.tasks });
-  const { module } = instance;
+export async function run(given: Task<ConnectorSpec>): Promise<void> {
+  const { spec, index } = given;
+  const instance = await instanceOf(given, spec.config, { index, count: spec.tasks });
+  const { module, context } = instance;
+  // These leave out the secrets: a topic's name may be made of one.
+  const task = { ...given, log: context.log.bind(context), warn: context.warn.bind(context) };
   const progress = new Progress(instance);
   // The one question to a running task.
   task.answer(async function* forgetTopics() {
