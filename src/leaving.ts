@@ -6,6 +6,7 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { refuse, type Done, type Refusal } from "./errors.ts";
+import { within, type World } from "./world.ts";
 
 /** A caller may send its last request and go, or close its sending side and still read. Enough to wake an idle leader, and less
  *  than clients wait for one. */
@@ -35,6 +36,19 @@ export async function onBehalfOf<T>(of: Readonly<Behalf>, work: () => T | Promis
     caller.isAnswered = caller.signal !== null;
     caller.signal = null;
   }
+}
+
+/** within(), for a change. Work that outlasts the wait has lost its caller, also in the steps that it has yet to begin. */
+export async function changeWithin<T>(
+  world: Pick<World, "setTimer">,
+  ms: number,
+  work: () => Promise<T>,
+): Promise<T | undefined> {
+  const caller: Behalf = { signal: null, graceEnd: 0, ...callers.getStore() };
+  const working = callers.run(caller, work).finally(() => (caller.signal = null));
+  const done = await within(world, ms, working);
+  caller.isAnswered = true;
+  return done;
 }
 
 /** For work that others wait for too, or that must follow a step that was made. */
