@@ -13,7 +13,9 @@ import type {
   ProduceRequest,
   Where,
 } from "../broker/broker.ts";
-import type { AnswerOf, GroupVerbs, RequestKind, RequestOf } from "../broker/groups.ts";
+import { offsetsTopic } from "../broker/coordinators.ts";
+import type { AnswerOf, RequestKind, RequestOf } from "../broker/groups.ts";
+import { catchUpWith } from "../broker/late-metadata.ts";
 import type { Refusal } from "../errors.ts";
 
 export interface Place {
@@ -87,23 +89,32 @@ export class Records {
 }
 
 export class Groups {
-  readonly #groups: GroupVerbs;
+  readonly #broker: Broker;
   readonly #where: Where;
 
   constructor(broker: Broker, where: Where) {
-    this.#groups = broker.groups;
+    this.#broker = broker;
     this.#where = where;
   }
 
   ask<K extends RequestKind>(request: RequestOf<K>): Promise<AnswerOf<K>> {
-    return this.#groups.ask(request, { where: this.#where });
+    return this.#broker.groups.ask(request, { where: this.#where });
   }
 
-  list() {
-    return this.#groups.list({ where: this.#where });
+  async list() {
+    const refusal = await refuseList(this.#broker, offsetsTopic, this.#where);
+    return refusal ?? (await this.#broker.groups.list({ where: this.#where }));
   }
 
-  configured() {
-    return this.#groups.configured({ where: "anywhere" });
+  async configured() {
+    const refusal = await refuseList(this.#broker, offsetsTopic, "anywhere");
+    return refusal ?? (await this.#broker.groups.configured({ where: "anywhere" }));
   }
+}
+
+/** A node that has not heard of the coordinators' topic would tell an empty list for the whole cluster. null: it may list. */
+export async function refuseList(broker: Broker, topic: string, where: Where) {
+  if (where === "here") return null;
+  const caughtUp = await catchUpWith(broker, [{ topic }]);
+  return caughtUp.ok ? null : caughtUp;
 }

@@ -47,3 +47,34 @@ test.each([
     topics: [{ partitions: named.map((at) => (at === 0 ? { lowWatermark: 3 } : {})) }],
   });
 });
+
+test("DescribeLogDirs leaves out a partition whose size no leader has told", async () => {
+  const { world, network, ask } = await rig();
+  const sizes = () => ask("DescribeLogDirs", 2, { topics: null });
+  expect(await sizes()).toMatchObject({ results: [{ topics: [] }] });
+  network.heal();
+  await world.run(5_000);
+  expect(JSON.stringify(await sizes())).toMatch(/"partitionSize":[1-9]/);
+});
+
+test("the cluster's first group and transaction are listed, or the list is refused", async () => {
+  const { cluster, world, network, other, ask } = await rig();
+  const changes = [{ name: "share.auto.offset.reset", value: "earliest" }];
+  const alter = { kind: "alterConfigs", groupId: "g", changes, validateOnly: false } as const;
+  must(await cluster.until(other.groups.ask(alter, { where: "anywhere" })));
+  const init = { transactionalId: "x", timeoutMs: 60_000, current: null };
+  must(await cluster.until(other.transactions.init(init)));
+  const lists = async () => [
+    await ask("ListGroups", 0, {}),
+    await ask("ListConfigResources", 1, { resourceTypes: [32] }),
+    await ask("ListTransactions", 0, { stateFilters: [], producerIdFilters: [] }),
+  ];
+  expect(JSON.stringify(await lists())).not.toContain('"errorCode":0');
+  network.heal();
+  await world.run(5_000);
+  expect(await lists()).toMatchObject([
+    { errorCode: 0 },
+    { configResources: [{ resourceName: "g" }] },
+    { transactionStates: [{ transactionalId: "x" }] },
+  ]);
+});

@@ -61,7 +61,7 @@ async function sizesOf({ topic, partitions }: Asked, { broker, addresses }: Serv
   const found = addresses.isGateway
     ? await broker.topics.describePartitions(topic)
     : broker.topics.sizesHere(topic);
-  const here = "ok" in found ? [] : found;
+  const here = "ok" in found ? [] : found.filter(isTold);
   return {
     name: topic,
     partitions: here
@@ -74,3 +74,7 @@ async function sizesOf({ topic, partitions }: Asked, { broker, addresses }: Serv
       })),
   };
 }
+
+/** A size that no leader has told is 0, which would read as empty. */
+const isTold = (one: { readonly bytes: number; readonly inSyncReplicas?: readonly number[] }) =>
+  one.inSyncReplicas?.length !== 0;

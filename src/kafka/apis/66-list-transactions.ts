@@ -1,9 +1,11 @@
 // The transactional ids that a node coordinates; clients ask every node (KIP-664, KIP-994, KIP-1152).
 
+import { transactionsTopic } from "../../broker/coordinators.ts";
 import type { ListedTransaction } from "../../broker/transactions.ts";
 import { refuse, type Refusal } from "../../errors.ts";
 import { loadLate } from "../../late-load.ts";
 import { api, type Call } from "../api.ts";
+import { refuseList } from "../records.ts";
 import { longList, shortList } from "../request-lists.ts";
 import { listErrorCode } from "../errors.ts";
 import { array, int16, int32, int64, list, string } from "../../schema/field.ts";
@@ -45,7 +47,9 @@ export const listTransactions = api({
       (producers.size === 0 || producers.has(producerId)) &&
       (durationFilter < 0 || world.now() - startTime > durationFilter) &&
       call.allows("describe", { type: "transactional_id", name });
-    const all = await broker.transactions.list(where);
+    const all =
+      (await refuseList(broker, transactionsTopic, where)) ??
+      (await broker.transactions.list(where));
     const found =
       "ok" in all ? all : await matching(all.filter(isWanted), transactionalIdPattern ?? "", call);
     if ("ok" in found) return { errorCode: listErrorCode(found) };
