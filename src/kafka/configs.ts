@@ -63,24 +63,21 @@ export function describedConfig({ name, value, source, note }: ConfigEntry): Des
   };
 }
 
-interface Outcome {
+export interface Operation {
+  readonly name: string;
+  readonly configOperation: number;
+  readonly value: string | null;
+}
+
+export interface Outcome {
   readonly errorCode: number;
   readonly errorMessage?: string;
 }
 export const operation = { set: 0, delete: 1, append: 2, subtract: 3 } as const;
 
-/** Whether all are deletions. At a node they take away what was set while it ran, which is nothing here. */
-export function onlyDeletes(operations: readonly { readonly configOperation: number }[]): boolean {
-  return operations.every(({ configOperation }) => configOperation === operation.delete);
-}
-
 /** What single operations come to. */
 export function changesOf(
-  operations: readonly {
-    readonly name: string;
-    readonly configOperation: number;
-    readonly value: string | null;
-  }[],
+  operations: readonly Operation[],
   topic: TopicDescription,
 ): ReturnType<ChangesFrom> {
   const changes: Record<string, string | null> = {};

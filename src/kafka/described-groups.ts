@@ -1,7 +1,8 @@
 // What ConsumerGroupDescribe and ShareGroupDescribe do alike: who may see a group, and why it is not told.
 
-import type { DescribedGroup } from "../broker/groups.ts";
+import type { DescribedGroup, OfTopic } from "../broker/groups.ts";
 import { codes } from "../errors.ts";
+import { array, int32, list, string, struct, uuid } from "../schema/field.ts";
 import type { Call } from "./api.ts";
 import { authorizedOperations } from "./authorized-operations.ts";
 import { errorCodes, groupErrorCode } from "./errors.ts";
@@ -14,6 +15,14 @@ interface DescribeRequest {
   readonly groupIds: readonly string[];
   readonly includeAuthorizedOperations: boolean;
 }
+
+export const assignmentField = struct({
+  topicPartitions: array({ topicId: uuid(), topicName: string(), partitions: list(int32()) }),
+});
+
+export const assignmentOf = (topics: readonly OfTopic<number>[]) => ({
+  topicPartitions: topics.map((one) => ({ ...one, topicName: one.topic })),
+});
 
 /** A row for each distinct group. `tell` gives the fields of one that is of that type and may be seen. */
 export async function describedGroups<Type extends GroupType, Told extends object>(

@@ -2,7 +2,7 @@
 
 import { codes, type Code, type Done, type Refusal } from "../errors.ts";
 
-/** Numbers that no refusal of the broker stands for. */
+/** Numbers that handlers tell without a refusal of the broker. */
 export const errorCodes = {
   corruptMessage: 2,
   unknownTopicOrPartition: 3,

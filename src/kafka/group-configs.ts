@@ -2,7 +2,8 @@
 
 import { deadLetterConfig, makesCopies, readsOnly } from "../broker/shares.ts";
 import type { Call } from "./api.ts";
-import { configSource, configTypes, operation, type DescribedConfig } from "./configs.ts";
+import type { DescribedConfig, Operation, Outcome } from "./configs.ts";
+import { configSource, configTypes, operation } from "./configs.ts";
 import { errorCodes, groupErrorCode } from "./errors.ts";
 
 /** Kafka keeps these configs in its metadata, so its clients ask any node. */
@@ -37,13 +38,9 @@ export async function groupConfigs(
 
 export async function alterGroupConfigs(
   groupId: string,
-  configs: readonly {
-    readonly name: string;
-    readonly configOperation: number;
-    readonly value: string | null;
-  }[],
+  configs: readonly Operation[],
   { validateOnly, call }: { readonly validateOnly: boolean; readonly call: Call },
-): Promise<{ readonly errorCode: number; readonly errorMessage?: string }> {
+): Promise<Outcome> {
   if (!call.may("alter_configs", { type: "group", name: groupId }))
     return { errorCode: errorCodes.groupAuthorizationFailed };
   const list = configs.find(({ configOperation }) => configOperation > operation.delete);

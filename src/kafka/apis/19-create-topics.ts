@@ -6,8 +6,18 @@ import { describedConfig } from "../configs.ts";
 import { controllerErrorCode, errorCodes } from "../errors.ts";
 import { api, type Call } from "../api.ts";
 import { longList, markRepeated, shortList } from "../request-lists.ts";
+import type { Read } from "../../schema/field.ts";
 import { array, bool, int16, int32, int8, list, string, uuid, noUuid } from "../../schema/field.ts";
 import { refuseMutation } from "../throttling.ts";
+
+const wishFields = {
+  name: string(),
+  numPartitions: int32(),
+  replicationFactor: int16(),
+  assignments: array({ partitionIndex: int32(), brokerIds: list(int32(), shortList) }, longList),
+  configs: array({ name: string(), value: string({ nullable: 0 }) }, shortList),
+};
+type Wish = Read<typeof wishFields>;
 
 export const createTopics = api({
   key: 19,
@@ -16,19 +26,7 @@ export const createTopics = api({
   flexible: 5,
   mayUndo: "change",
   request: {
-    topics: array(
-      {
-        name: string(),
-        numPartitions: int32(),
-        replicationFactor: int16(),
-        assignments: array(
-          { partitionIndex: int32(), brokerIds: list(int32(), shortList) },
-          longList,
-        ),
-        configs: array({ name: string(), value: string({ nullable: 0 }) }, shortList),
-      },
-      longList,
-    ),
+    topics: array(wishFields, longList),
     timeoutMs: int32({ default: 60000 }),
     validateOnly: bool({ default: false }),
   },
@@ -91,17 +89,6 @@ async function create(wish: Wish, how: { readonly validateOnly: boolean }, call:
     replicationFactor,
     configs: configs.map(describedConfig),
   };
-}
-
-interface Wish {
-  readonly name: string;
-  readonly numPartitions: number;
-  readonly replicationFactor: number;
-  readonly assignments: readonly {
-    readonly partitionIndex: number;
-    readonly brokerIds: readonly number[];
-  }[];
-  readonly configs: readonly { readonly name: string; readonly value: string | null }[];
 }
 
 /** Each partition is placed, and some thirty configs are described. */

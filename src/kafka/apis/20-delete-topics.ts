@@ -35,33 +35,23 @@ export const deleteTopics = api({
     const once = await markRepeated(asked, (one) => one.name ?? one.topicId, call.budget);
     return {
       responses: await call.budget.each(once, async ({ name: given, topicId, isRepeated }) => {
+        const refused = (errorCode: number, errorMessage: string | null = null) => {
+          return { name: given, topicId, errorCode, errorMessage };
+        };
         if ((given === null) === (topicId === noUuid) || isRepeated)
-          return {
-            name: given,
-            topicId,
-            errorCode: errorCodes.invalidRequest,
-            errorMessage: "Give either the topic's name or its id, once",
-          };
-        const caughtUp = await catchUpWith(
-          call.services.broker,
-          given === null ? [{ topicId }] : [],
-        );
+          return refused(errorCodes.invalidRequest, "Give either the topic's name or its id, once");
+        const { broker } = call.services;
+        const caughtUp = await catchUpWith(broker, given === null ? [{ topicId }] : []);
         if (!caughtUp.ok) return { name: given, topicId, ...errorFields(caughtUp) };
         const name = given ?? call.services.topicName(topicId);
-        if (name === null)
-          return {
-            name,
-            topicId,
-            errorCode: errorCodes.unknownTopicId,
-            errorMessage: "No topic has this id",
-          };
+        if (name === null) return refused(errorCodes.unknownTopicId, "No topic has this id");
         if (!call.may("delete", { type: "topic", name }))
-          return { name: given, topicId, errorCode: errorCodes.topicAuthorizationFailed };
-        const known = call.services.broker.topics.named(name);
+          return refused(errorCodes.topicAuthorizationFailed);
+        const known = broker.topics.named(name);
         const id = known?.topicId ?? topicId;
         const gone =
           refuseMutation(known?.partitions ?? 0, call) ??
-          (await call.services.broker.topics.delete(name, given === null ? { topicId } : {}));
+          (await broker.topics.delete(name, given === null ? { topicId } : {}));
         return { name, topicId: id, ...errorFields(gone) };
       }),
     };

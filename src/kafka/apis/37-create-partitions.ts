@@ -45,12 +45,9 @@ export const createPartitions = api({
           refuseMutation(added, call) ??
           (await broker.topics.addPartitions(name, count, {
             validateOnly,
-            ...(assignments === null
-              ? {}
-              : { replicas: assignments.map(({ brokerIds }) => brokerIds) }),
+            ...(assignments && { replicas: assignments.map(({ brokerIds }) => brokerIds) }),
           }));
-        if (!("ok" in raised)) return { name, errorCode: 0 };
-        return { name, ...errorFields(raised) };
+        return { name, ...errorFields("ok" in raised ? raised : { ok: true }) };
       },
       ({ count }) => count,
     ),

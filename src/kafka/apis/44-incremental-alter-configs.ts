@@ -1,13 +1,6 @@
 // Changes single configs of a topic or a group.
 
-import {
-  alterEach,
-  alterTopicConfigs,
-  changesOf,
-  onlyDeletes,
-  operation,
-  resourceType as types,
-} from "../configs.ts";
+import { alterEach, alterTopicConfigs, changesOf, operation, resourceType } from "../configs.ts";
 import { alterGroupConfigs } from "../group-configs.ts";
 import { theCluster } from "../../authorize.ts";
 import { api } from "../api.ts";
@@ -39,16 +32,17 @@ export const incrementalAlterConfigs = api({
   handle: async ({ resources, validateOnly }, call) => {
     const how = { validateOnly, call };
     const alter = async (resource: (typeof resources)[number]) => {
-      const { resourceType, resourceName, configs } = resource;
+      const { resourceType: type, resourceName, configs } = resource;
       const unknown = configs.find(({ configOperation }) => !operations.has(configOperation));
       if (unknown !== undefined) {
         const errorMessage = `Unknown operation ${unknown.configOperation}`;
         return { errorCode: errorCodes.invalidRequest, errorMessage };
       }
-      if (resourceType === types.group) return await alterGroupConfigs(resourceName, configs, how);
-      // kafka-reassign-partitions --verify ends by clearing the throttles of every node.
-      const isClearing = resourceType === types.broker && onlyDeletes(configs);
-      if (isClearing && call.may("alter_configs", theCluster)) return { errorCode: 0 };
+      if (type === resourceType.group) return await alterGroupConfigs(resourceName, configs, how);
+      // kafka-reassign-partitions --verify ends by clearing the throttles of every node, which has none here.
+      const onlyDeletes = configs.every((one) => one.configOperation === operation.delete);
+      if (type === resourceType.broker && onlyDeletes && call.may("alter_configs", theCluster))
+        return { errorCode: 0 };
       return await alterTopicConfigs(resource, (topic) => changesOf(configs, topic), how);
     };
     return { responses: await alterEach(resources, alter, call) };

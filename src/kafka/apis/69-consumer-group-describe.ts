@@ -1,13 +1,14 @@
 // Consumer groups, who is in them, what each has and shall have.
 
-import type { OfTopic } from "../../broker/groups.ts";
 import { api, type Call } from "../api.ts";
-import { describedGroups, type GroupOfType } from "../described-groups.ts";
-import { array, bool, int16, int32, int8, list, string, struct, uuid } from "../../schema/field.ts";
+import {
+  assignmentField,
+  assignmentOf,
+  describedGroups,
+  type GroupOfType,
+} from "../described-groups.ts";
+import { array, bool, int16, int32, int8, list, string } from "../../schema/field.ts";
 
-const assignment = {
-  topicPartitions: array({ topicId: uuid(), topicName: string(), partitions: list(int32()) }),
-};
 const memberTypes = { classic: 0, consumer: 1 } as const;
 
 export const consumerGroupDescribe = api({
@@ -36,8 +37,8 @@ export const consumerGroupDescribe = api({
         clientHost: string(),
         subscribedTopicNames: list(string()),
         subscribedTopicRegex: string({ nullable: 0, default: null }),
-        assignment: struct(assignment),
-        targetAssignment: struct(assignment),
+        assignment: assignmentField,
+        targetAssignment: assignmentField,
         memberType: int8({ from: 1, default: -1 }),
       }),
       authorizedOperations: int32({ default: -2147483648 }),
@@ -67,16 +68,9 @@ function toldGroup(group: GroupOfType<"consumer">, call: Call) {
       clientHost: member.clientHost,
       subscribedTopicNames: member.topics,
       subscribedTopicRegex: member.pattern === "" ? null : member.pattern,
-      assignment: told(member.assigned.filter(({ topic }) => isVisible(topic))),
-      targetAssignment: told(member.target.filter(({ topic }) => isVisible(topic))),
+      assignment: assignmentOf(member.assigned.filter(({ topic }) => isVisible(topic))),
+      targetAssignment: assignmentOf(member.target.filter(({ topic }) => isVisible(topic))),
       memberType: member.isClassic ? memberTypes.classic : memberTypes.consumer,
     })),
   };
-}
-
-function told(of: readonly OfTopic<number>[]) {
-  const topicPartitions = of.map(({ topic: topicName, topicId, partitions }) => {
-    return { topicId, topicName, partitions };
-  });
-  return { topicPartitions };
 }

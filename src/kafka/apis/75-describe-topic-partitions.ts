@@ -17,6 +17,9 @@ import {
   noUuid,
 } from "../../schema/field.ts";
 
+const place = { topicName: string(), partitionIndex: int32() };
+const cursorField = struct(place, { nullable: 0, default: null });
+
 export const describeTopicPartitions = api({
   key: 75,
   name: "DescribeTopicPartitions",
@@ -25,10 +28,7 @@ export const describeTopicPartitions = api({
   request: {
     topics: array({ name: string() }),
     responsePartitionLimit: int32({ default: 2000 }),
-    cursor: struct(
-      { topicName: string(), partitionIndex: int32() },
-      { nullable: 0, default: null },
-    ),
+    cursor: cursorField,
   },
   response: {
     throttleTimeMs: int32({ default: 0 }),
@@ -50,10 +50,7 @@ export const describeTopicPartitions = api({
       }),
       topicAuthorizedOperations: int32({ default: -2147483648 }),
     }),
-    nextCursor: struct(
-      { topicName: string(), partitionIndex: int32() },
-      { nullable: 0, default: null },
-    ),
+    nextCursor: cursorField,
   },
   handle: async ({ topics, responsePartitionLimit, cursor }, call) => {
     if (cursor !== null && cursor.partitionIndex < 0) {

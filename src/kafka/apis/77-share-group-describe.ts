@@ -1,8 +1,13 @@
 // Share groups and their members. Workers that lease over HTTP are none.
 
-import { array, bool, int16, int32, list, string, struct, uuid } from "../../schema/field.ts";
+import { array, bool, int16, int32, list, string } from "../../schema/field.ts";
 import { api } from "../api.ts";
-import { describedGroups, type GroupOfType } from "../described-groups.ts";
+import {
+  assignmentField,
+  assignmentOf,
+  describedGroups,
+  type GroupOfType,
+} from "../described-groups.ts";
 
 export const shareGroupDescribe = api({
   key: 77,
@@ -29,13 +34,7 @@ export const shareGroupDescribe = api({
         clientId: string(),
         clientHost: string(),
         subscribedTopicNames: list(string()),
-        assignment: struct({
-          topicPartitions: array({
-            topicId: uuid(),
-            topicName: string(),
-            partitions: list(int32()),
-          }),
-        }),
+        assignment: assignmentField,
       }),
       authorizedOperations: int32({ default: -2147483648 }),
     }),
@@ -54,7 +53,7 @@ function tell(group: GroupOfType<"share">) {
     members: group.members.map(({ topics, assigned, ...member }) => ({
       ...member,
       subscribedTopicNames: topics,
-      assignment: { topicPartitions: assigned.map((one) => ({ ...one, topicName: one.topic })) },
+      assignment: assignmentOf(assigned),
     })),
   };
 }
