@@ -27,7 +27,7 @@ import type {
   Transient,
 } from "./job.ts";
 import type { JobTable } from "./job-table.ts";
-import { JobsLog, specOf } from "./jobs-log.ts";
+import { JobsLog, specOf, type RemovedTask } from "./jobs-log.ts";
 import type { JobKind } from "./kinds.ts";
 import { Launcher, type LauncherParts } from "./launcher.ts";
 import { LocalTasks, type LocalTasksParts } from "./local-tasks.ts";
@@ -43,8 +43,8 @@ export interface JobsParts extends LauncherParts, Pick<LocalTasksParts, "dir" | 
 
 /** To the node of a task. It travels as JSON, and so does its answer. */
 type Request =
-  | { readonly verb: "status"; readonly task: TaskName & MeantJob }
-  | { readonly verb: "logs" | "restart" | "release"; readonly task: TaskName }
+  | { readonly verb: "status" | "release"; readonly task: TaskName & MeantJob }
+  | { readonly verb: "logs" | "restart"; readonly task: TaskName }
   | {
       readonly verb: "ask";
       readonly task: TaskName;
@@ -79,8 +79,7 @@ export class ClusterJobs implements Jobs {
       nodeId: this.#nodeId,
       current: () => this.#log.current(),
       askPiece: (task, from, wanted) => this.#call(from, { verb: "piece", task, wanted }, callMs),
-      release: (task, from) =>
-        this.#call<void>(from, { verb: "release", task }, stopMs + callMs).catch(() => undefined),
+      release: (task, from) => this.#awaitEnd(task, from),
     });
     this.#log = new JobsLog(world, broker, (table) => this.#local.follow(table));
     void this.#log.follow(this.#closing.signal);
@@ -91,7 +90,11 @@ export class ClusterJobs implements Jobs {
   }
 
   change(kind: JobKind, change: JobsChange) {
-    return done(() => this.#log.change(kind, change));
+    return done(async () => {
+      const { after, removed } = await this.#log.change(kind, change);
+      await this.#awaitEnds(removed);
+      return after;
+    });
   }
 
   get<Config>(job: JobName) {
@@ -103,7 +106,7 @@ export class ClusterJobs implements Jobs {
   }
 
   delete(job: JobName) {
-    return done(() => this.#log.delete(job));
+    return done(async () => await this.#awaitEnds(await this.#log.delete(job)));
   }
 
   status({ kind, name, firstRevision }: MeantJob) {
@@ -201,6 +204,17 @@ export class ClusterJobs implements Jobs {
     await this.#launcher.close();
   }
 
+  /** Else their last commit would make again what the caller deletes next: a group, a topic. */
+  async #awaitEnds(removed: readonly RemovedTask[]): Promise<void> {
+    await Promise.all(removed.map(({ task, nodeId }) => this.#awaitEnd(task, nodeId)));
+  }
+
+  /** Of a task that is to leave that node. Never rejects: a node that does not answer holds nothing up for long. */
+  async #awaitEnd(task: TaskName & MeantJob, nodeId: number): Promise<void> {
+    const ended = this.#call(nodeId, { verb: "release", task }, stopMs + callMs);
+    await within(this.#parts.world, stopMs + callMs, ended).catch(() => undefined);
+  }
+
   /** A job that was just made is waited for. */
   async #nodeOf(task: TaskName): Promise<number> {
     for (let tries = 0; tries < 50; tries += 1) {
@@ -231,10 +245,15 @@ export class ClusterJobs implements Jobs {
     if ("id" in request)
       return request.verb === "leave" ? this.#talks.end(request.id) : this.#talks.next(request.id);
     const { verb, task } = request;
-    const spec = meantSpec(await this.#log.current(), task);
+    const table = await this.#log.current();
+    if (request.verb === "release") {
+      // With a first revision, its job may be gone.
+      const { firstRevision = specOf(table, task).firstRevision } = request.task;
+      return await this.#local.find({ ...task, firstRevision }, task.task)?.done;
+    }
+    const spec = meantSpec(table, task);
     if (request.verb === "piece")
       return await this.#local.readPiece(spec, task.task, request.wanted);
-    if (verb === "release") return await this.#local.find(spec, task.task)?.done;
     const supervisor = this.#local.get(spec, task.task);
     if (verb === "restart") return supervisor.restart();
     return verb === "logs" ? supervisor.lines : supervisor.status();

@@ -122,9 +122,10 @@ export interface Jobs {
     job: NewJob<Config>,
     condition: { readonly ifRevision: number | null },
   ): Promise<Done<{ readonly spec: JobSpec<Config> }>>;
-  /** All or nothing. Refuses precondition_failed when any job of the kind has changed since the basis. */
+  /** All or nothing. Refuses precondition_failed when any job of the kind has changed since the basis. Removes as delete() does. */
   change(kind: JobKind, change: JobsChange): Promise<Done<Specs>>;
-  /** Its tasks are ended and their state folders removed. Refuses job_not_found. */
+  /** Its tasks are ended and their state folders removed. Resolves when they have ended, or after 8 s; a node that cannot be
+   *  reached is not waited for. Refuses job_not_found. */
   delete(job: JobName): Promise<Done>;
 
   /** One a task, as its node tells now. Refuses job_not_found. */

@@ -9,7 +9,7 @@ import { jobsTopic } from "../cluster/topic-names.ts";
 import { Fault } from "../errors.ts";
 import { shareLeft } from "../fair-share.ts";
 import { sleep, type World } from "../world.ts";
-import type { JobName, JobsChange, JobSpec, NewJob, Specs } from "./job.ts";
+import type { JobName, JobsChange, JobSpec, MeantJob, NewJob, Specs, TaskName } from "./job.ts";
 import { versionOf } from "./job.ts";
 import type { JobKind } from "./kinds.ts";
 import { jobKey, JobTable, placesRecord, specRecord } from "./job-table.ts";
@@ -24,6 +24,12 @@ export const jobLimits = {
   jobsMax: 2_000,
   allSpecsCharsMax: 64 * 1024 * 1024,
 } as const;
+
+/** A task of a job that was removed, and the node where it may still run. */
+export interface RemovedTask {
+  readonly task: TaskName & MeantJob;
+  readonly nodeId: number;
+}
 
 const planMs = 1_000;
 /** A node that says for so long that it is unfit (node-health.ts), full or cut off from most nodes gives up its tasks. */
@@ -76,8 +82,9 @@ export class JobsLog {
     return spec;
   }
 
-  async change(kind: JobKind, { basis, put, remove }: JobsChange): Promise<Specs> {
+  async change(kind: JobKind, { basis, put, remove }: JobsChange) {
     let after!: Specs;
+    let removed!: RemovedTask[];
     await this.#store(put, (table, offset) => {
       const now = specsOf(table.specs.values(), kind);
       if (versionOf(now) !== versionOf(basis))
@@ -89,14 +96,20 @@ export class JobsLog {
       const names = new Set([...remove, ...put.map(({ name }) => name)]);
       const kept = now.filter(({ name }) => !names.has(name));
       after = { specs: specsOf([...kept, ...specs], kind), offset: offset + 1 };
+      removed = now.flatMap((spec) => (remove.includes(spec.name) ? tasksOf(table, spec) : []));
       const removals = remove.flatMap((name) => removalOf({ kind, name }));
       return [...removals, ...specs.map((spec) => specRecord(spec, spec))];
     });
-    return after;
+    return { after, removed };
   }
 
-  async delete(job: JobName): Promise<void> {
-    await this.#log.write((table) => removalOf(specOf(table, job)));
+  async delete(job: JobName): Promise<RemovedTask[]> {
+    let removed!: RemovedTask[];
+    await this.#log.write((table) => {
+      removed = tasksOf(table, specOf(table, job));
+      return removalOf(job);
+    });
+    return removed;
   }
 
   /** Reads what comes, and places tasks while this node leads. Never rejects. */
@@ -172,6 +185,11 @@ export function specOf(table: JobTable, job: JobName): JobSpec {
 
 const specsOf = (all: Iterable<JobSpec>, kind: JobKind): JobSpec[] =>
   [...all].filter((spec) => spec.kind === kind).sort((a, b) => (a.name < b.name ? -1 : 1));
+
+const tasksOf = (table: JobTable, { kind, name, firstRevision }: JobSpec): RemovedTask[] =>
+  table
+    .placesOf({ kind, name })
+    .map(({ nodeId }, task) => ({ task: { kind, name, firstRevision, task }, nodeId }));
 
 const removalOf = (job: JobName): TextRecord[] => [specRecord(job, null), placesRecord(job, null)];
 

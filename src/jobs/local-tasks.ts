@@ -62,7 +62,7 @@ export class LocalTasks {
     return [...(this.#table?.specs.values() ?? [])];
   }
 
-  find(spec: JobSpec, task: number): Supervisor | undefined {
+  find(spec: Pick<JobSpec, "kind" | "firstRevision">, task: number): Supervisor | undefined {
     return this.#tasks.get(folderOf(spec, task));
   }
 
@@ -137,7 +137,9 @@ export class LocalTasks {
 }
 
 /** Without the job's name, which may hold anything. */
-const folderOf = ({ kind, firstRevision }: JobSpec, task: number | ""): string =>
-  `${kind}-${firstRevision}-${task}`;
+const folderOf = (
+  { kind, firstRevision }: Pick<JobSpec, "kind" | "firstRevision">,
+  task: number | "",
+): string => `${kind}-${firstRevision}-${task}`;
 
 const remove = (folder: string): void => rmSync(folder, { recursive: true, force: true });

@@ -1,5 +1,6 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { granted } from "../../src/errors.ts";
+import { Supervisor } from "../../src/jobs/supervisor.ts";
 import { startCluster } from "../../src/testing/index.ts";
 import { connectAt, eventually, plugins } from "../connect/rest.ts";
 
@@ -25,7 +26,11 @@ test("any node answers for any task, and a drained node hands its own over", asy
   await task("n", ({ nodeId, report }) => nodeId !== first && "records" in report);
   const numbers = (await cluster.read("n")).map((record) => (record.json() as { n: number }).n);
   expect(numbers).toEqual(numbers.map((_, at) => at));
-  granted(await jobs.delete(name));
+  // At a node that does not run it, too, a deletion waits for the task's end.
+  using wants = spyOn(Supervisor.prototype, "want");
+  granted(await (await cluster.node(first).running!.jobs()).delete(name));
+  const ends = (wants.mock.contexts as Supervisor[]).map(({ done }) => Bun.peek.status(done));
+  expect(new Set(ends)).toEqual(new Set(["fulfilled"]));
   await eventually(
     () => jobs.status(name),
     ({ ok }) => !ok,

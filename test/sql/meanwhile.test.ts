@@ -3,6 +3,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { refuse } from "../../src/errors.ts";
 import { ClusterJobs } from "../../src/jobs/cluster-jobs.ts";
+import { LocalTasks } from "../../src/jobs/local-tasks.ts";
 import { connectorStatement } from "../../src/sql/server/connectors.ts";
 import type { WorkerQuestion } from "../../src/sql/server/worker-statements.ts";
 import { parseStatements } from "../../src/sql/parser.ts";
@@ -87,6 +88,40 @@ test("a slow reader hears nothing of another's query that has taken the id of on
     sql: "SELECT * FROM revenue",
   });
   expect(await answer.text()).toMatch(/^(?!.*hidden).*"done"/s);
+}, 120_000);
+
+test("a query's offsets that are under way at its DROP do not make its group again", async () => {
+  await using node = await startSecureNode();
+  const sql = sqlAt(node.url, node.admin);
+  const { groups } = node.node.broker;
+  const ask = groups.ask.bind(groups);
+  const gate = Promise.withResolvers<void>();
+  const held: Promise<unknown>[] = [];
+  let groupId = "";
+  using _slow = spyOn(groups, "ask").mockImplementation((request, options) => {
+    if (request.kind !== "commitOffsets") return ask(request, options);
+    ({ groupId } = request as { groupId: string });
+    const answer = gate.promise.then(() => ask(request, options));
+    held.push(answer);
+    return answer;
+  });
+  await sql.rows(`${orders} INSERT INTO orders VALUES ('a', 1); ${revenue}`);
+  await eventually(() => groupId, Boolean);
+  // They arrive when somebody waits for the task, or else after the DROP.
+  const { find } = Object.getOwnPropertyDescriptors(LocalTasks.prototype);
+  using _waits = spyOn(LocalTasks.prototype, "find").mockImplementation(function (
+    this: LocalTasks,
+    ...task
+  ) {
+    gate.resolve();
+    return find.value!.apply(this, task);
+  });
+  await sql.rows("DROP TABLE revenue");
+  gate.resolve();
+  await Promise.all(held);
+  expect(groupId).toStartWith("sql.revenue.");
+  const again = await ask({ kind: "deleteGroup", groupId }, { where: "anywhere" });
+  expect(again).toMatchObject({ code: "group_id_not_found" });
 }, 120_000);
 
 test("TERMINATE ALL deletes the state of the others where that of one cannot be deleted", async () => {
